@@ -18,6 +18,7 @@ import (
 // +kubebuilder:printcolumn:name="State",type=string,JSONPath=`.status.state`
 // +kubebuilder:printcolumn:name="Since",type=date,JSONPath=`.status.since`
 // +kubebuilder:printcolumn:name="Prefixes",type=integer,JSONPath=`.status.prefixesSent`
+// +kubebuilder:printcolumn:name="Hold",type=string,JSONPath=`.status.holdTime`
 // +kubebuilder:printcolumn:name="BFD",type=string,JSONPath=`.status.bfdState`
 // +kubebuilder:printcolumn:name="Address",type=string,JSONPath=`.status.peerAddress`,priority=1
 // +kubebuilder:printcolumn:name="Last Error",type=string,JSONPath=`.status.lastError`,priority=1
@@ -74,6 +75,11 @@ type BGPSessionStatus struct {
 	// since is the time at which the session last came up or went down.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
+
+	// holdTime is the hold time in use: the lower of the BGPPeer's holdTime and the router's. 0s means that the hold
+	// timer is disabled. It is set only while the session is established.
+	// +optional
+	HoldTime *metav1.Duration `json:"holdTime,omitempty"`
 
 	// lastError describes the current problem with the session or, if there is none, why the session last closed or
 	// failed to connect.

@@ -76,6 +76,11 @@ func (in *BGPSessionStatus) DeepCopyInto(out *BGPSessionStatus) {
 		in, out := &in.Since, &out.Since
 		*out = (*in).DeepCopy()
 	}
+	if in.HoldTime != nil {
+		in, out := &in.HoldTime, &out.HoldTime
+		*out = new(v1.Duration)
+		**out = **in
+	}
 	if in.UnsentFamilies != nil {
 		in, out := &in.UnsentFamilies, &out.UnsentFamilies
 		*out = make([]string, len(*in))

@@ -312,7 +312,8 @@ func (o *objects) livePeer(r *rand.Rand) string {
 	case 0:
 		spec.ConnectTime = &metav1.Duration{Duration: time.Duration(1+r.IntN(60)) * time.Second}
 	case 1:
-		spec.HoldTime = &metav1.Duration{Duration: time.Duration(9+r.IntN(300)) * time.Second}
+		// The routers propose 90s, so the negotiated hold time stays the same.
+		spec.HoldTime = &metav1.Duration{Duration: time.Duration(90+r.IntN(300)) * time.Second}
 		spec.KeepaliveTime = nil
 	case 2:
 		hold := 90 * time.Second

@@ -116,6 +116,7 @@ func churnRouters(t *testing.T) (f *router.FRR, b *router.Daemon, other *permiss
  neighbor 10.0.90.1 remote-as 64512
  neighbor 10.0.90.1 passive
  neighbor 10.0.90.1 password of-frr
+ neighbor 10.0.90.1 timers 30 90
  neighbor 10.0.90.1 bfd 10 300 300
  address-family ipv4 unicast
   neighbor 10.0.90.1 activate
@@ -123,7 +124,7 @@ func churnRouters(t *testing.T) (f *router.FRR, b *router.Daemon, other *permiss
 	b = router.StartBIRD(t, far[1], `router id 10.9.9.2;
 protocol device {}
 protocol bfd { interface "eth0" { interval 300 ms; multiplier 10; }; }
-protocol bgp node { local as 64600; neighbor 10.0.91.1 as 64512; password "of-bird"; bfd on; ipv4 { import all; export none; }; }
+protocol bgp node { local as 64600; neighbor 10.0.91.1 as 64512; password "of-bird"; hold time 90; bfd on; ipv4 { import all; export none; }; }
 `)
 	return f, b, newPermissiveRouter(t)
 }

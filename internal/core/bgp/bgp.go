@@ -52,7 +52,8 @@ type Session struct {
 	Peer string
 	// Key holds the settings that cannot change while the session is up.
 	Key Key
-	// Timers can change without a reset. A new Hold or Restart applies to the next connection.
+	// Timers can change without a reset, unless that changes the negotiated hold time. A new Restart applies to the
+	// next connection.
 	Timers Timers
 	// BFD is the BFD profile, or nil if the session does not use BFD.
 	BFD *model.BFDProfile
@@ -219,6 +220,8 @@ type SessionState struct {
 	Unsent [2]bool
 	// Prefixes is the number of prefixes that are advertised to the router.
 	Prefixes int
+	// HoldTime is the negotiated hold time, or 0 if the hold timer is disabled. It is valid only in Established.
+	HoldTime time.Duration
 	// Closed is the number of connections that have ended before Established, since the session was last up.
 	Closed int
 	// Sent and Received count the messages of all connections of the session.

@@ -43,6 +43,7 @@ type Machine struct {
 	state State
 	peer  Open // the router's OPEN, once it has been accepted
 
+	proposedHold    time.Duration // the hold time in this node's OPEN
 	hold            time.Duration // the negotiated hold time; 0 disables the hold timer and KEEPALIVEs
 	receivedAt      time.Time     // when the hold timer was last restarted
 	keepaliveSentAt time.Time
@@ -106,6 +107,7 @@ func (m *Machine) sendOpen() {
 		ExtendedParameters: m.peer.ExtendedParameters,
 	}
 	m.queue = append(m.queue, open)
+	m.proposedHold = open.Hold
 	m.openDueAt = time.Time{}
 }
 
@@ -117,6 +119,10 @@ func (m *Machine) Internal() bool { return m.peer.AS == m.cfg.Key.LocalAS }
 
 // FourByteAS reports whether AS numbers have four bytes on this session (RFC 6793).
 func (m *Machine) FourByteAS() bool { return m.peer.FourByteAS }
+
+// HoldTime returns the negotiated hold time, which is 0 if the hold timer is disabled. It is valid after the router's
+// OPEN.
+func (m *Machine) HoldTime() time.Duration { return m.hold }
 
 // Prefixes returns the number of prefixes that are advertised to the router.
 func (m *Machine) Prefixes() int { return m.table.count() }
@@ -147,8 +153,34 @@ func (m *Machine) SetLocal(local Local, node4, node6 netip.Addr) {
 	}
 }
 
-// SetTimers updates the timers. A new keepalive interval applies immediately; a negotiated hold time does not change.
-func (m *Machine) SetTimers(t Timers) { m.cfg.Timers = t }
+// SetTimers updates the timers. A new keepalive interval applies immediately. A new hold time ends the connection if it
+// would change the negotiated one.
+func (m *Machine) SetTimers(t Timers) {
+	m.cfg.Timers = t
+	if m.state == OpenConfirm || m.state == Established {
+		m.closeIfHoldChanged()
+	}
+}
+
+// closeIfHoldChanged ends the connection if a new one would negotiate a different hold time, because only an OPEN can
+// tell the router. With graceful restart it sends no NOTIFICATION, so the router keeps the routes meanwhile (RFC 4724).
+func (m *Machine) closeIfHoldChanged() {
+	desired := negotiateHold(m.cfg.Timers.Hold, m.peer.Hold)
+	if desired == m.hold {
+		return
+	}
+	var n *Notification
+	if !m.cfg.Key.GracefulRestart {
+		n = Reconfigured()
+	}
+	m.Close(n, fmt.Sprintf("session was reset to change its hold time from %s to %s", m.hold, desired))
+}
+
+// negotiateHold returns the hold time that results from two proposals: the lower one, in whole seconds (RFC 4271,
+// section 4.2). So either side can disable the hold timer by proposing 0.
+func negotiateHold(local, router time.Duration) time.Duration {
+	return min(local, router).Truncate(time.Second)
+}
 
 // Close ends the session. n may be nil, and text is the reason for users. Only the first call has an effect.
 func (m *Machine) Close(n *Notification, text string) {
@@ -274,10 +306,11 @@ func (m *Machine) receiveOpen(o Open, now time.Time) {
 	if !m.openDueAt.IsZero() {
 		m.sendOpen()
 	}
-	m.hold = min(m.cfg.Timers.Hold, o.Hold)
+	m.hold = negotiateHold(m.proposedHold, o.Hold)
 	m.state = OpenConfirm
 	m.receivedAt = now
 	m.sendKeepalive(now)
+	m.closeIfHoldChanged() // SetTimers may have been called since this node's OPEN
 }
 
 // checkOpen validates the router's OPEN (RFC 4271, section 6.2). If it is not acceptable, it returns the NOTIFICATION

@@ -135,6 +135,83 @@ func TestMachineChangesTimersInPlace(t *testing.T) {
 	}
 }
 
+// An edit resets the session if, and only if, a new connection would negotiate another hold time.
+func TestHoldTimeEdit(t *testing.T) {
+	t.Parallel()
+	const s = time.Second
+	tests := map[string]struct {
+		router, before, after time.Duration
+		wantReset             bool
+	}{
+		"lower":                       {router: 180 * s, before: 90 * s, after: 9 * s, wantReset: true},
+		"higher":                      {router: 180 * s, before: 9 * s, after: 90 * s, wantReset: true},
+		"below the router's":          {router: 30 * s, before: 90 * s, after: 9 * s, wantReset: true},
+		"above the router's":          {router: 30 * s, before: 9 * s, after: 90 * s, wantReset: true},
+		"timer disabled":              {router: 30 * s, before: 90 * s, after: 0, wantReset: true},
+		"timer enabled":               {router: 30 * s, before: 0, after: 90 * s, wantReset: true},
+		"unchanged":                   {router: 180 * s, before: 90 * s, after: 90 * s},
+		"a fraction of a second":      {router: 180 * s, before: 90 * s, after: 90*s + s/2},
+		"the router's is still lower": {router: 30 * s, before: 90 * s, after: 60 * s},
+		"down to the router's":        {router: 30 * s, before: 90 * s, after: 30 * s},
+		"the router has no timer":     {router: 0, before: 90 * s, after: 9 * s},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := config()
+			cfg.Timers.Hold = tt.before
+			open := peerOpen()
+			open.Hold = tt.router
+			// The edit may come at any time after this node has sent its OPEN.
+			handshake := []bgp.Message{open, bgp.Keepalive{}}
+			for received := range len(handshake) + 1 {
+				m := bgp.NewMachine(cfg, begin)
+				receiveAll(m, handshake[:received])
+				m.SetTimers(bgp.Timers{Hold: tt.after})
+				receiveAll(m, handshake[received:])
+				end := m.Ready().End
+				if reset := end != nil; reset != tt.wantReset {
+					t.Fatalf("edit after %d messages: end %v, want a reset: %t", received, end, tt.wantReset)
+				}
+				if tt.wantReset && !cmp.Equal(bgp.Reconfigured(), end.Send) {
+					t.Errorf("edit after %d messages: sent %+v, want NOTIFICATION 6/6", received, end.Send)
+				}
+			}
+		})
+	}
+}
+
+func receiveAll(m *bgp.Machine, messages []bgp.Message) {
+	for _, msg := range messages {
+		m.Receive(msg, begin)
+	}
+}
+
+func TestHoldTimeEditBeforeDelayedOpen(t *testing.T) {
+	t.Parallel()
+	cfg := config()
+	cfg.DelayOpen = true
+	m := bgp.NewMachine(cfg, begin)
+	m.SetTimers(bgp.Timers{Hold: 9 * time.Second})
+	m.Receive(peerOpen(), begin)
+	if m.State() != bgp.OpenConfirm || m.HoldTime() != 9*time.Second {
+		t.Errorf("state %s with hold time %s, want OpenConfirm with 9s", m.State(), m.HoldTime())
+	}
+}
+
+// A NOTIFICATION would make the router drop the routes.
+func TestHoldTimeEditWithGracefulRestart(t *testing.T) {
+	t.Parallel()
+	cfg := config()
+	cfg.Key.GracefulRestart = true
+	m, _ := up(t, cfg, peerOpen())
+	m.SetTimers(bgp.Timers{Hold: 9 * time.Second})
+	want := &bgp.End{Text: "session was reset to change its hold time from 30s to 9s"}
+	if diff := cmp.Diff(want, m.Ready().End); diff != "" {
+		t.Errorf("end (-want +got):\n%s", diff)
+	}
+}
+
 func TestMachineWithoutHoldTime(t *testing.T) {
 	t.Parallel()
 	o := peerOpen()

@@ -34,6 +34,8 @@ type Session struct {
 	// Prefixes counts the routes that the router has been sent, and Desired those that it should have.
 	Prefixes int `json:"prefixes"`
 	Desired  int `json:"desired"`
+	// HoldTime is the negotiated hold time of an established session, such as 1m30s.
+	HoldTime string `json:"holdTime,omitempty"`
 	// BFD is the state of RFC 5880, section 4.1. It is empty without BFD.
 	BFD string `json:"bfd,omitempty"`
 	// Problem says why the session does not work now.
@@ -190,6 +192,9 @@ func reportedSession(obj *v1alpha1.BGPSession) Session {
 	} else {
 		s.Problem = obj.Status.LastError
 	}
+	if obj.Status.HoldTime != nil {
+		s.HoldTime = obj.Status.HoldTime.Duration.String()
+	}
 	if obj.Status.Since != nil {
 		s.Since = render.Timestamp(obj.Status.Since.Time)
 	}
@@ -311,11 +316,13 @@ func formatCommunities(a corebgp.Attributes) []string {
 // PrintSessions writes the list in the given format.
 func PrintSessions(w io.Writer, list []Session, format render.Format) error {
 	return render.Table[Session]{
-		Titles:     []string{"NODE", "PEER", "ADDRESS", "STATE", "SINCE", "PREFIXES", "BFD", "PROBLEM"},
+		Titles:     []string{"NODE", "PEER", "ADDRESS", "STATE", "SINCE", "PREFIXES", "HOLD", "BFD", "PROBLEM"},
 		WideTitles: []string{"LAST ERROR"},
 		Cells: func(s *Session, _ int) []string {
 			prefixes := fmt.Sprintf("%d/%d", s.Prefixes, s.Desired)
-			return []string{s.Node, s.Peer, s.Address, s.State, s.Since, prefixes, s.BFD, s.Problem, s.LastError}
+			return []string{
+				s.Node, s.Peer, s.Address, s.State, s.Since, prefixes, s.HoldTime, s.BFD, s.Problem, s.LastError,
+			}
 		},
 	}.Print(w, format, list, map[string]any{"sessions": list})
 }

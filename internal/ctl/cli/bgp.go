@@ -29,7 +29,7 @@ func addBGPFlags(s *source, cmd *cobra.Command, f *bgp.Filter) {
 	completeFlag(cmd, "peer", s.complete(&v1beta2.BGPPeerList{}))
 }
 
-const sessionsLong = `Lists BGP sessions with their state, prefixes (sent and expected), BFD state and error.
+const sessionsLong = `Lists BGP sessions with their state, prefixes (sent and expected), hold time, BFD state and error.
 -o wide adds the last error of established sessions.`
 
 func sessionsCommand(s *source) *cobra.Command {

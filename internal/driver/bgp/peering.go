@@ -199,6 +199,7 @@ func (p *peering) report() {
 	p.session.updateState(func(st *bgp.SessionState) {
 		st.State = p.machine.State()
 		st.Prefixes = p.machine.Prefixes()
+		st.HoldTime = p.machine.HoldTime()
 		st.Notice = p.machine.Notice()
 		st.Unsent = p.machine.Unsent()
 		if st.State == bgp.Established && st.Notice == "" {

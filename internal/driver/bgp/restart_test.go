@@ -163,10 +163,11 @@ protocol bgp node {
 }
 
 // TestNoResets: whatever happens to routes, timers and other peers, a session
-// stays; only a change of its own key ends it.
+// stays; only a change of its own key or of the negotiated hold time ends it.
 func TestNoResets(t *testing.T) {
 	t.Parallel()
 	const n, events = 56, 10_000
+	const frrHold = 180 * time.Second // FRR's default, which wins against any longer one
 	w := newWorld(t, n)
 	f := startFRR(t, w.router, numbered(frrPlain, n))
 	wb := newWorld(t, n+1)
@@ -188,6 +189,7 @@ protocol bgp node {
 	two := session(wb.router4(n + 1))
 	three := session(netip.MustParseAddr("127.0.0.77"))
 	one.Peer = "frr"
+	one.Timers.Hold = frrHold
 	two.Peer = "bird"
 	three.Peer = "other"
 	d.Set(desired(two, one, three))
@@ -217,7 +219,7 @@ protocol bgp node {
 		}
 		switch r.IntN(10) {
 		case 0:
-			one.Timers.Hold = time.Duration(3+r.IntN(200)) * time.Second
+			one.Timers.Hold = frrHold + time.Duration(r.IntN(200))*time.Second
 			two.Timers.Connect = time.Duration(r.IntN(100)) * time.Second
 		case 1:
 			three.Key.RouterID = netip.AddrFrom4([4]byte{1, 1, 1, byte(r.IntN(256))})

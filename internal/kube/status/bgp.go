@@ -165,6 +165,9 @@ func (s Speaker) bgpSession(state *bgp.SessionState, bfd BFD) *v1alpha1.BGPSessi
 			out.Status.UnsentFamilies = append(out.Status.UnsentFamilies, model.Family(family).String())
 		}
 	}
+	if state.State == bgp.Established {
+		out.Status.HoldTime = &metav1.Duration{Duration: state.HoldTime}
+	}
 	if state.Address.IsValid() {
 		out.Status.PeerAddress = state.Address.String()
 	}

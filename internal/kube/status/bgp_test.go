@@ -37,7 +37,7 @@ func bgpSpeaker() Speaker {
 func upSince(t time.Time) bgp.SessionState {
 	return bgp.SessionState{
 		Peer: "tor", State: bgp.Established, Since: t, Address: netip.MustParseAddr("192.0.2.254"), Prefixes: 3,
-		LastError: "no route to 192.0.2.254",
+		LastError: "no route to 192.0.2.254", HoldTime: time.Minute,
 	}
 }
 
@@ -128,6 +128,7 @@ func TestBGPReports(t *testing.T) {
 	want := v1alpha1.BGPSessionStatus{
 		Node: "n1", Peer: "tor", PeerAddress: "192.0.2.254", State: v1alpha1.SessionEstablished,
 		LastError: "no route to 192.0.2.254", PrefixesSent: 3, BFDState: "Up",
+		HoldTime: &metav1.Duration{Duration: time.Minute},
 	}
 	got := sessions[0].Status
 	got.Since = nil
@@ -218,6 +219,23 @@ func TestBGPSessionReportsConflict(t *testing.T) {
 		s := bgp.SessionState{Peer: "tor", State: bgp.Active, Conflict: conflict}
 		if got := bgpSpeaker().bgpSession(&s, BFD{}).Status.InUse; got != conflict {
 			t.Errorf("inUse = %t, want %t", got, conflict)
+		}
+	}
+}
+
+func TestBGPSessionReportsHoldTime(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		session bgp.SessionState
+		want    *metav1.Duration
+	}{
+		{bgp.SessionState{State: bgp.Established, HoldTime: time.Minute}, &metav1.Duration{Duration: time.Minute}},
+		{bgp.SessionState{State: bgp.Established}, &metav1.Duration{}},
+		{bgp.SessionState{State: bgp.Active, HoldTime: time.Minute}, nil},
+	} {
+		got := bgpSpeaker().bgpSession(&tt.session, BFD{}).Status.HoldTime
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("holdTime in %s (-want +got):\n%s", tt.session.State, diff)
 		}
 	}
 }

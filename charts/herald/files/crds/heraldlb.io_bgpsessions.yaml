@@ -32,6 +32,9 @@ spec:
     - jsonPath: .status.prefixesSent
       name: Prefixes
       type: integer
+    - jsonPath: .status.holdTime
+      name: Hold
+      type: string
     - jsonPath: .status.bfdState
       name: BFD
       type: string
@@ -84,6 +87,11 @@ spec:
                 description: |-
                   gateway is the default gateway that the node peers with, in the form ADDRESS%INTERFACE. It is set only if the
                   BGPPeer uses defaultGateways.
+                type: string
+              holdTime:
+                description: |-
+                  holdTime is the hold time in use: the lower of the BGPPeer's holdTime and the router's. 0s means that the hold
+                  timer is disabled. It is set only while the session is established.
                 type: string
               inUse:
                 description: |-

@@ -325,6 +325,8 @@ spec:
                 description: |-
                   holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
                   the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. Defaults to 90s.
+                  A session uses the lower of this value and the router's. An edit that changes the result resets the session, on
+                  all nodes at once.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -986,6 +988,8 @@ spec:
                 description: |-
                   holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
                   the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. Defaults to 90s.
+                  A session uses the lower of this value and the router's. An edit that changes the result resets the session, on
+                  all nodes at once.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
