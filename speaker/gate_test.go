@@ -21,13 +21,6 @@ func (servingPorts) Set(map[uint16][]healthcheck.NodeIPs) {}
 func (servingPorts) Health(uint16) readiness.PortState    { return readiness.Serving }
 func (servingPorts) Changed() <-chan struct{}             { return nil }
 
-// withRules returns the state of a node that has Service rules, and no kube-proxy.
-func withRules() <-chan readiness.Node {
-	states := make(chan readiness.Node, 1)
-	states <- readiness.Node{HasRules: true}
-	return states
-}
-
 // kube-proxy may listen at addresses of the node, or only at the loopback.
 func TestHealthCheckHosts(t *testing.T) {
 	t.Parallel()

@@ -67,8 +67,8 @@ type bgpWait struct {
 	remote   []bgp.RemoteSession // nil until they have been read
 }
 
-// checkBGP is a readiness check that paces rollouts: the speaker has advertised its routes, or Options.BGPReadyTimeout
-// has passed. Once it has succeeded, it never fails again.
+// checkBGP is a readiness check that paces rollouts: the speaker has advertised its routes, no route is at stake, or
+// Options.BGPReadyTimeout has passed. Once it has succeeded, it never fails again.
 func (s *speaker) checkBGP(req *http.Request) error {
 	wait := &s.bgpWait
 	wait.mu.Lock()
@@ -96,6 +96,9 @@ func (s *speaker) checkBGP(req *http.Request) error {
 // checkAdvertised returns what keeps the routers from having this node's routes, or nil. A session sends its routes as
 // soon as it is established. The caller holds bgpWait.mu.
 func (s *speaker) checkAdvertised(ctx context.Context, p *planned) error {
+	if !p.input.Saved.IsZero() {
+		return errors.New("there is only a saved plan, which may lack BGPPeers and routes")
+	}
 	if !hasPeers(p.snapshot, p.plan.Self) {
 		return nil
 	}
@@ -107,6 +110,7 @@ func (s *speaker) checkAdvertised(ctx context.Context, p *planned) error {
 	startup := bgp.Startup{
 		Desired:       state.Desired.Sessions,
 		States:        state.Sessions,
+		UsedPeers:     p.plan.UsedPeers(),
 		SharedRouters: s.drivers.controlPlane.Load().Routes().Routers,
 		Remote: func() []bgp.RemoteSession {
 			if s.bgpWait.remote == nil && readErr == nil {
@@ -118,13 +122,10 @@ func (s *speaker) checkAdvertised(ctx context.Context, p *planned) error {
 	if peers := startup.Awaited(); len(peers) > 0 {
 		return fmt.Errorf("no BGP session with %s yet", strings.Join(peers, ", "))
 	}
-	if readErr != nil {
-		return readErr
-	}
-	if waiting := s.gate.status.Load().waiting; len(waiting) > 0 {
+	if waiting := s.gate.status.Load().waiting; len(waiting) > 0 && startup.AnyRemoteUp() {
 		return fmt.Errorf("the route for Service %s is waiting for the data plane", waiting[0])
 	}
-	return nil
+	return readErr
 }
 
 // hasPeers reports whether a BGPPeer selects a node.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
@@ -34,12 +35,21 @@ func expectProbe(t *testing.T, what string, after time.Duration, check func(*htt
 	}
 }
 
+// addRemoteSession reports an established session of a node whose speaker the test does not run.
+func (w *world) addRemoteSession() {
+	w.api.put("bgpsessions", &v1alpha1.BGPSession{
+		ObjectMeta: metav1.ObjectMeta{Namespace: worldNamespace, Name: "other.tor"},
+		Status:     v1alpha1.BGPSessionStatus{Node: "other", Peer: "tor", State: v1alpha1.SessionEstablished},
+	})
+}
+
 func TestReadinessWaitsForBGP(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "n1", "n2")
 		defer w.stopAll()
 		w.advertise(true, true)
+		w.addRemoteSession()
 		for _, name := range w.names {
 			w.setSession(name, false)
 			w.start(name)
@@ -58,6 +68,107 @@ func TestReadinessWaitsForBGP(t *testing.T) {
 
 		expectProbe(t, "never accepted", 0, refused.checkBGP, false)
 		expectProbe(t, "after the timeout", bgp.DefaultReadyTimeout-45*time.Second, refused.checkBGP, true)
+	})
+}
+
+// A speaker whose session is down waits only if it has a route, and another node has a session.
+func TestReadinessWaitsOnlyForRoutesAtStake(t *testing.T) {
+	t.Parallel()
+	tests := map[string]struct {
+		change    func(*world)
+		wantReady bool
+	}{
+		"a route is at stake": {change: func(*world) {}},
+		"no BGPAdvertisement": {change: func(w *world) { w.advertise(true, false) }, wantReady: true},
+		"no endpoints":        {change: func(w *world) { w.setEndpoints() }, wantReady: true},
+		"the BGPAdvertisement names another peer": {
+			change: func(w *world) {
+				w.api.edit("bgpadvertisements/"+worldNamespace+"/all", func(ad fakeObject) {
+					ad["spec"] = fakeObject{"peers": []any{"other"}}
+				})
+			},
+			wantReady: true,
+		},
+		"the node is excluded": {
+			change: func(w *world) {
+				w.api.edit("nodes//n1", func(node fakeObject) {
+					metaOf(node)["labels"] = fakeObject{corev1.LabelNodeExcludeBalancers: ""}
+				})
+			},
+			wantReady: true,
+		},
+		"no other node has a session": {
+			change: func(w *world) {
+				w.api.edit("bgpsessions/"+worldNamespace+"/other.tor", func(session fakeObject) {
+					session["status"].(fakeObject)["state"] = "Active"
+				})
+			},
+			wantReady: true,
+		},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, "n1")
+				defer w.stopAll()
+				w.advertise(true, true)
+				w.addRemoteSession()
+				tt.change(w)
+				w.setSession("n1", false)
+				w.start("n1")
+				expectProbe(t, name, time.Second, w.alive["n1"].speaker.checkBGP, tt.wantReady)
+			})
+		})
+	}
+}
+
+// A route that waits at the readiness gate is not passed to BGP yet, but is at stake all the same.
+func TestReadinessWaitsForGatedRoutes(t *testing.T) {
+	t.Parallel()
+	for _, othersUp := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "n1")
+			defer w.stopAll()
+			w.advertise(false, true)
+			if othersUp {
+				w.addRemoteSession()
+			}
+			w.noRules = true
+			w.setSession("n1", false)
+			w.start("n1")
+			check := w.alive["n1"].speaker.checkBGP
+			expectProbe(t, "without a session", time.Second, check, !othersUp)
+			w.setSession("n1", true)
+			expectProbe(t, "with a session", time.Second, check, !othersUp)
+		})
+	}
+}
+
+// A saved plan may lack routes that the cluster has.
+func TestReadinessIgnoresSavedPlan(t *testing.T) {
+	t.Parallel()
+	disk := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1")
+		defer w.stopAll()
+		w.disk = disk
+		w.advertise(true, false)
+		w.startAll()
+		w.kill("n1")
+
+		w.advertise(true, true)
+		w.addRemoteSession()
+		w.setSession("n1", false)
+		w.api.down.Store(true)
+		w.start("n1")
+		s := w.alive["n1"].speaker
+		expectProbe(t, "the saved plan is loaded", time.Second, s.checkPlanned, true)
+		expectProbe(t, "with the saved plan", 0, s.checkBGP, false)
+		w.api.down.Store(false)
+		expectProbe(t, "with the cluster's plan", 30*time.Second, s.checkBGP, false)
+		w.setSession("n1", true)
+		expectProbe(t, "with a session", 0, s.checkBGP, true)
 	})
 }
 

@@ -36,6 +36,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/testing/fake"
@@ -58,6 +59,7 @@ type world struct {
 	// statusLimit is Options.BGPStatusLimit.
 	statusLimit int32
 	disk        string // where speakers save their plans; empty: nowhere
+	noRules     bool   // kube-proxy has not programmed any Service, so the readiness gate holds all VIPs back
 }
 
 type worldNode struct {
@@ -304,12 +306,14 @@ func (w *world) start(name model.NodeName) {
 		Interfaces: n.interfaces,
 		Responder:  n.answers,
 	}
+	dataPlane := make(chan readiness.Node, 1)
+	dataPlane <- readiness.Node{HasRules: !w.noRules}
 	s, err := newSpeaker(
 		o,
 		mgr,
 		objects,
 		drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[controlplane.Status]{},
-			dataPlane: withRules(), nodePorts: servingPorts{}, successorPorts: servingPorts{},
+			dataPlane: dataPlane, nodePorts: servingPorts{}, successorPorts: servingPorts{},
 			readSysctls: n.readSysctls},
 		notify,
 		log,

@@ -232,6 +232,20 @@ func (r *Result) BGPVIPs() (vips []netip.Addr) {
 	return vips
 }
 
+// UsedPeers returns the names of the BGPPeers that any announcement in r.BGP is sent to, whichever nodes they select.
+func (r *Result) UsedPeers() (names []string) {
+	ads := make([]int, len(r.BGP))
+	for i := range r.BGP {
+		ads[i] = r.BGP[i].Advertisement
+	}
+	for i := range r.snapshot.Peers {
+		if peer := &r.snapshot.Peers[i]; r.advertisedTo(ads, peer) {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
+}
+
 // hasPeer reports whether the node has a BGPPeer that one of the advertisements is sent to.
 func (r *Result) hasPeer(ads []int, node *model.Node) bool {
 	for i := range r.snapshot.Peers {

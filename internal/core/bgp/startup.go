@@ -18,6 +18,9 @@ type Startup struct {
 	// Desired and States are the desired and the observed sessions of this node.
 	Desired []Session
 	States  []SessionState
+	// UsedPeers are the names of the BGPPeers that the node has a Service's route for, even if the route is not in
+	// Desired yet because it is waiting at a gate.
+	UsedPeers []string
 	// SharedRouters are the routers whose session "speaker vip" may hold. It hands the session over to the speaker.
 	SharedRouters []netip.Addr
 	// Remote returns the sessions of the other nodes. It is called only if they matter.
@@ -34,6 +37,9 @@ type RemoteSession struct {
 
 // Awaited returns the names of the sessions that are down and worth waiting for, in the order of Desired.
 //
+// A session is worth waiting for only if it has a route to carry, and if another node has a session that the rollout
+// could close.
+//
 // A session is settled if it is established, or if another program holds it, such as the load balancer that Herald is
 // replacing. Once one session is, the others are worth waiting for only if their router has a session with another
 // node. Otherwise the router is probably down, and has no path that a rollout could take away.
@@ -41,11 +47,25 @@ func (s *Startup) Awaited() (peers []string) {
 	anySettled := slices.ContainsFunc(s.States, s.settled)
 	for i := range s.Desired {
 		state := s.stateOf(&s.Desired[i])
-		if !s.settled(state) && (!anySettled || s.upElsewhere(state)) {
+		if s.settled(state) || !s.hasRoutes(state) {
+			continue
+		}
+		if s.AnyRemoteUp() && (!anySettled || s.upElsewhere(state)) {
 			peers = append(peers, state.Peer)
 		}
 	}
 	return peers
+}
+
+// AnyRemoteUp reports whether another node has an established session. If none has, a rollout cannot take a path away.
+func (s *Startup) AnyRemoteUp() bool {
+	return slices.ContainsFunc(s.Remote(), func(r RemoteSession) bool { return r.Up })
+}
+
+// hasRoutes reports whether a session will carry a route, for a Service or for the control-plane VIP.
+func (s *Startup) hasRoutes(state SessionState) bool {
+	peer, _ := SplitName(state.Peer)
+	return slices.Contains(s.UsedPeers, peer) || slices.Contains(s.SharedRouters, state.Address)
 }
 
 func (s *Startup) settled(state SessionState) bool {

@@ -36,8 +36,10 @@ func TestStartup(t *testing.T) {
 		shared []netip.Addr
 		want   []string
 	}{
-		"not started":                {want: []string{"a", "b"}},
-		"both refuse":                {states: states{aDown, bDown}, want: []string{"a", "b"}},
+		"not started":                {remote: bothUp, want: []string{"a", "b"}},
+		"both refuse":                {states: states{aDown, bDown}, remote: onlyAUp, want: []string{"a", "b"}},
+		"no other node":              {states: states{aDown, bDown}},
+		"no other node is up":        {states: states{aDown, bDown}, remote: remote{{Peer: "a", Router: a}}},
 		"both up":                    {states: states{aUp, bUp}, remote: bothUp},
 		"one router is down":         {states: states{aUp, bDown}, remote: onlyAUp},
 		"one refuses only this node": {states: states{aUp, bDown}, remote: bothUp, want: []string{"b"}},
@@ -59,8 +61,43 @@ func TestStartup(t *testing.T) {
 			s := bgp.Startup{
 				Desired:       desired,
 				States:        tt.states,
+				UsedPeers:     []string{"a", "b"},
 				SharedRouters: tt.shared,
 				Remote:        func() []bgp.RemoteSession { return tt.remote },
+			}
+			if diff := cmp.Diff(tt.want, s.Awaited()); diff != "" {
+				t.Errorf("awaited sessions (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestStartupAwaitsOnlySessionsWithRoutes(t *testing.T) {
+	t.Parallel()
+	tor, gateway := addr("192.0.2.1"), addr("2001:db8::1")
+	uplink := bgp.SessionName("uplinks", "2001:db8::1%eth0")
+	desired := []bgp.Session{
+		{Peer: "tor", Key: bgp.Key{Endpoint: bgp.Endpoint{Address: tor}}},
+		{Peer: uplink, Key: bgp.Key{Endpoint: bgp.Endpoint{Address: gateway}}},
+	}
+	tests := map[string]struct {
+		used   []string
+		shared []netip.Addr
+		want   []string
+	}{
+		"no routes":                   {},
+		"routes for one peer":         {used: []string{"tor"}, want: []string{"tor"}},
+		"routes for default gateways": {used: []string{"uplinks"}, want: []string{uplink}},
+		"only the control-plane VIP":  {shared: []netip.Addr{tor}, want: []string{"tor"}},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := bgp.Startup{
+				Desired:       desired,
+				UsedPeers:     tt.used,
+				SharedRouters: tt.shared,
+				Remote:        func() []bgp.RemoteSession { return []bgp.RemoteSession{{Peer: "tor", Up: true}} },
 			}
 			if diff := cmp.Diff(tt.want, s.Awaited()); diff != "" {
 				t.Errorf("awaited sessions (-want +got):\n%s", diff)
