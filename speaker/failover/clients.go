@@ -8,6 +8,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
+	"github.com/heraldlb/herald/internal/core/l2"
 )
 
 // This file tracks whether clients' TCP connection attempts to the VIPs are answered on this node. The results are only
@@ -39,11 +40,12 @@ func (e *Engine) setWatchedVIPs(vips []netip.Addr, directory health.Directory) {
 	e.cfg.Tap.Set(e.tap)
 }
 
-func (e *Engine) setWatchedNICs(indexes []int) {
+func (e *Engine) setWatchedNICs(indexes []int, macs []l2.MAC) {
 	if e.cfg.Tap == nil {
 		return
 	}
 	e.tap.NICs = indexes
+	e.tap.MACs = macs
 	e.cfg.Tap.Set(e.tap)
 }
 

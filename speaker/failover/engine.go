@@ -288,7 +288,7 @@ func (e *Engine) updateInterfaces() {
 	usable := selector.usable(all)
 	e.machine.SetInterfaces(usable)
 	e.setBonds(bondsBelow(usable, all))
-	e.setWatchedNICs(tappedNICs(usable, all))
+	e.setWatchedNICs(tappedNICs(usable, all), macsOf(usable))
 	e.cfg.Changed()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
@@ -104,6 +105,14 @@ func tappedNICs(usable []election.LocalNIC, all []netlink.Device) (indexes []int
 		}
 	}
 	return indexes[:min(len(indexes), replication.MaxInterfaces)]
+}
+
+// macsOf returns the MACs to which clients send their packets for this node.
+func macsOf(usable []election.LocalNIC) (macs []l2.MAC) {
+	for _, nic := range usable[:min(len(usable), replication.MaxInterfaces)] {
+		macs = append(macs, nic.MAC)
+	}
+	return macs
 }
 
 // bondsBelow returns the bonds below the usable interfaces, each once, sorted by name.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/health"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/latest"
 )
@@ -39,6 +40,9 @@ const (
 type TapConfig struct {
 	// NICs are the indexes of the NICs on which to watch for SYNs to VIPs.
 	NICs []int
+	// MACs are the node's own addresses. A SYN counts if it is sent to one of them, or to the NIC on which it arrives.
+	// There may be at most 253, which is how far a filter can jump.
+	MACs []l2.MAC
 	VIPs []netip.Addr
 }
 
@@ -98,7 +102,7 @@ func (t *Tap) Run(ctx context.Context) error {
 func (t *Tap) apply(cfg TapConfig) {
 	wanted := map[int][]bpf.RawInstruction{}
 	if len(cfg.VIPs) > 0 {
-		filter := tapFilter(cfg.VIPs)
+		filter := tapFilter(cfg.VIPs, cfg.MACs)
 		for _, nic := range cfg.NICs {
 			wanted[nic] = filter
 		}

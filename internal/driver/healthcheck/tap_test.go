@@ -5,17 +5,22 @@
 package healthcheck
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/mdlayher/packet"
 	"go.uber.org/goleak"
+	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/health"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
@@ -102,6 +107,88 @@ func TestTap(t *testing.T) {
 				return nil
 			})
 		})
+	}
+}
+
+// sendSYN sends a SYN for a port of the VIP, in a frame for the given MAC.
+func (b *tapFixture) sendSYN(t *testing.T, to l2.MAC, port uint16) {
+	t.Helper()
+	syn := tcpip.Segment{
+		Source:      netip.AddrPortFrom(b.other.Prev(), 1),
+		Destination: netip.AddrPortFrom(b.vip, port),
+		Flags:       tcpip.SYN,
+	}
+	protocol := unix.ETH_P_IPV6
+	if b.vip.Is4() {
+		protocol = unix.ETH_P_IP
+	}
+	nic := &net.Interface{Index: b.client.Link(t, "eth0").Attrs().Index}
+	b.client.Do(t, func() error {
+		conn, err := packet.Listen(nic, packet.Datagram, protocol, nil)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, err = conn.WriteTo(syn.Packet(), &packet.Addr{HardwareAddr: to[:]})
+		return err
+	})
+}
+
+// On each kind of interface, the Tap ignores a SYN that a switch has flooded, and sees one that is meant for the node.
+func TestTapIgnoresFramesForOtherHosts(t *testing.T) {
+	t.Parallel()
+	var (
+		own      = l2.MAC{2, 0, 0, 0, 0, 1} // of the interface that has the VIP
+		deadNode = l2.MAC{2, 0, 0, 0, 0, 2}
+		otherNIC = l2.MAC{2, 0, 0, 0, 0, 3}
+	)
+	const floodedPort, ownPort = 81, 80
+	plain := []string{"link set eth0 address " + own.String()}
+	macvlan := []string{"link add upper link eth0 up address " + own.String() + " type macvlan"}
+	bridge := []string{"link add upper up address " + own.String() + " type bridge", "link set eth0 master upper"}
+	promiscuousBridge := append(slices.Clone(bridge), "link set upper promisc on")
+	for name, tt := range map[string]struct {
+		setup  []string
+		tapped string
+		// macs is empty where the kernel marks the frame as PACKET_HOST.
+		macs []l2.MAC
+	}{
+		"NIC":                 {plain, "eth0", nil},
+		"macvlan":             {macvlan, "upper", nil},
+		"parent of a macvlan": {macvlan, "eth0", []l2.MAC{otherNIC, own}},
+		"bridge":              {promiscuousBridge, "upper", nil},
+		"port of a bridge":    {bridge, "eth0", []l2.MAC{own, otherNIC}},
+	} {
+		for family, subnet := range map[string]string{"IPv4": "192.0.2.1/24", "IPv6": "2001:db8::1/64"} {
+			t.Run(name+"/"+family, func(t *testing.T) {
+				t.Parallel()
+				b := newTapFixture(t, netip.MustParsePrefix(subnet))
+				for _, command := range tt.setup {
+					b.server.IP(t, command)
+				}
+				nic := b.server.Link(t, tt.tapped).Attrs().Index
+				b.server.Do(t, func() error {
+					b.tap.apply(TapConfig{NICs: []int{nic}, MACs: tt.macs, VIPs: []netip.Addr{b.vip}})
+					return nil
+				})
+				var seen []health.SYN
+				toPort := func(port uint16) func(health.SYN) bool {
+					return func(syn health.SYN) bool { return syn.Destination.Port() == port }
+				}
+				netns.Eventually(t, func() error { // a new bridge port takes a moment to forward
+					b.sendSYN(t, deadNode, floodedPort)
+					b.sendSYN(t, own, ownPort)
+					seen = append(seen, b.tap.Take().SYNs...)
+					if !slices.ContainsFunc(seen, toPort(ownPort)) {
+						return errors.New("the SYN for this node was not seen")
+					}
+					return nil
+				})
+				if slices.ContainsFunc(seen, toPort(floodedPort)) {
+					t.Error("the SYN for another node was seen")
+				}
+			})
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
@@ -21,7 +22,7 @@ const maxRanges = 128
 
 // tapFilter returns a classic BPF program that passes the headers of incoming SYNs for VIPs. It compares only the last
 // 32 bits of an IP, and joins ranges of VIPs if there are very many, so it may pass the SYNs for other IPs too.
-func tapFilter(vips []netip.Addr) []bpf.RawInstruction {
+func tapFilter(vips []netip.Addr, macs []l2.MAC) []bpf.RawInstruction {
 	// The offsets of the last 32 bits of the destination IP.
 	const (
 		ipv4Offset = tcpip.IPv4SourceOffset + net.IPv4len
@@ -57,7 +58,7 @@ func tapFilter(vips []netip.Addr) []bpf.RawInstruction {
 		drop,
 		bpf.LoadExtension{Num: bpf.ExtProto},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_IP, SkipTrue: uint8(len(ipv4))},
-	}, ipv4, ipv6, onlySYN)
+	}, ipv4, ipv6, onlySYN, onlyForThisNode(macs))
 
 	program = append(program, bpf.LoadScratch{Dst: bpf.RegA, N: 0})
 	for _, r := range rangesOf(vips) {
@@ -72,6 +73,29 @@ func tapFilter(vips []netip.Addr) []bpf.RawInstruction {
 		panic("healthcheck: " + err.Error())
 	}
 	return raw
+}
+
+// onlyForThisNode returns instructions that drop the frames for other hosts. A switch floods the SYNs for a dead node
+// to all its ports, and their retransmissions say nothing about this node.
+//
+// The packet type is not enough, because the kernel derives it from the MAC of the NIC alone: on the port of a bridge,
+// a frame for the bridge is PACKET_OTHERHOST. So the last 32 bits of the destination are also compared with macs.
+func onlyForThisNode(macs []l2.MAC) []bpf.Instruction {
+	const (
+		linkLayerHeader = 1<<32 - 0x200000 // SKF_LL_OFF in linux/filter.h
+		macOffset       = 2                // of the last 32 bits
+	)
+	// Each match jumps past the final drop.
+	program := []bpf.Instruction{
+		bpf.LoadExtension{Num: bpf.ExtType},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_HOST, SkipTrue: uint8(len(macs) + 2)},
+		bpf.LoadAbsolute{Off: linkLayerHeader + macOffset, Size: 4},
+	}
+	for i, mac := range macs {
+		suffix := binary.BigEndian.Uint32(mac[macOffset:])
+		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: suffix, SkipTrue: uint8(len(macs) - i)})
+	}
+	return append(program, bpf.RetConstant{Val: 0})
 }
 
 // addrRange is a range of the last 32 bits of IPs, with both ends included.
