@@ -137,6 +137,7 @@ const (
 	OutsideNodeSubnets Code = "OutsideNodeSubnets"
 	BGPOnlyInSubnet    Code = "BGPOnlyInNodeSubnet"
 	OverlapsPodCIDR    Code = "OverlapsPodCIDR"
+	CoversNodeSubnet   Code = "CoversNodeSubnet"
 	AddressListed      Code = "ListedInExternalIPs"
 	AddressLeased      Code = "AddressLeased"
 	NoPrefix           Code = "NoPrefix"
@@ -673,6 +674,12 @@ func objectReasons() []Info {
 			Code: OverlapsPodCIDR, Subject: Object, Good: true,
 			Meaning: "The pool overlaps a Node's podCIDR. Herald still assigns these IPs.",
 			Fix:     "If your CNI assigns Pod IPs from podCIDRs, use other addresses.",
+		},
+		{
+			Code: CoversNodeSubnet, Subject: Object, Good: true,
+			Meaning: "The pool assigns IPs automatically from a node's whole subnet, including those of the router " +
+				"and other hosts.",
+			Fix: "Narrow spec.addresses to a range that no host or DHCP server uses, or set autoAssign: false.",
 		},
 		{
 			Code: AddressListed, Subject: Object, Good: true,

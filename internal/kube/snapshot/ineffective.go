@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"go4.org/netipx"
+
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -83,6 +85,7 @@ func (b *builder) noteIneffective(s *model.Snapshot) {
 		b.validatorFor(KindPool, p.Name).checkSubnets(p, s, &b.facts)
 		b.validatorFor(KindPool, p.Name).checkBGPOnly(p, s, &b.facts)
 		b.validatorFor(KindPool, p.Name).checkPodCIDRs(p, s.Nodes)
+		b.validatorFor(KindPool, p.Name).checkWholeSubnets(p, &b.facts)
 	}
 	b.noteDuplicatePeers(s)
 }
@@ -219,6 +222,51 @@ func (v *validator) checkPodCIDRs(p *model.Pool, nodes []model.Node) {
 			return
 		}
 	}
+}
+
+// checkWholeSubnets adds a hint, for each family, about the first subnet of the nodes from which a pool may assign any
+// IP. Services then get the IPs of the router and other hosts. That is harmless if they all request their IPs.
+func (v *validator) checkWholeSubnets(p *model.Pool, facts *nodeFacts) {
+	dynamic := p.DHCP != nil || p.Prefix != nil
+	if dynamic || p.Frozen || !p.AutoAssign {
+		return
+	}
+	var covered []netip.Prefix
+	for _, subnet := range facts.subnets {
+		if hostBits(subnet) >= minLANHostBits && coversHosts(p, subnet) {
+			covered = append(covered, subnet)
+		}
+	}
+	slices.SortFunc(covered, netip.Prefix.Compare)
+	sameFamily := func(a, b netip.Prefix) bool { return a.Addr().Is4() == b.Addr().Is4() }
+	for _, subnet := range slices.CompactFunc(covered, sameFamily) {
+		v.report(reason.CoversNodeSubnet, "spec.addresses", "",
+			"the pool covers the nodes' whole subnet %s, so Services can get the IPs of the router and other hosts: "+
+				"use a range that no host or DHCP server uses, such as %s", subnet, exampleRange(subnet))
+	}
+}
+
+// minLANHostBits tells a LAN from a point-to-point link or a node's single IP, which a pool may list on purpose.
+const minLANHostBits = 3
+
+func hostBits(subnet netip.Prefix) int { return subnet.Addr().BitLen() - subnet.Bits() }
+
+// coversHosts reports whether a pool has all IPs of a subnet, except perhaps the first and the last.
+func coversHosts(p *model.Pool, subnet netip.Prefix) bool {
+	all := netipx.RangeOfPrefix(subnet)
+	hosts := model.Range{From: all.From().Next(), To: all.To().Prev()}
+	return len(hosts.Without(p.Ranges)) == 0
+}
+
+// exampleRange returns a part of a subnet that avoids both ends, where routers usually are: the seventh eighth of the
+// subnet, or of its first 65,536 IPs. For 192.0.2.0/24, that is 192.0.2.192-192.0.2.223.
+func exampleRange(subnet netip.Prefix) model.Range {
+	first := subnet.Masked().Addr()
+	bits := max(subnet.Bits(), first.BitLen()-16)
+	last := netipx.PrefixLastIP(netip.PrefixFrom(first, bits))
+	lastEighth := netipx.RangeOfPrefix(netip.PrefixFrom(last, bits+3))
+	example := netipx.RangeOfPrefix(netip.PrefixFrom(lastEighth.From().Prev(), bits+3))
+	return model.Range{From: example.From(), To: example.To()}
 }
 
 // hasL2 reports whether an L2Advertisement selects a pool.

@@ -97,6 +97,46 @@ func TestBGPOnlyInNodeSubnet(t *testing.T) {
 	}
 }
 
+func TestPoolCoversNodeSubnet(t *testing.T) {
+	t.Parallel()
+	hint := func(subnet, example string) string {
+		return "IPAddressPool lan: CoversNodeSubnet: spec.addresses: the pool covers the nodes' whole subnet " + subnet +
+			", so Services can get the IPs of the router and other hosts: " +
+			"use a range that no host or DHCP server uses, such as " + example
+	}
+	ipv4 := hint("192.0.2.0/24", "192.0.2.192-192.0.2.223")
+	ipv6 := hint("2001:db8::/64", "2001:db8::c000-2001:db8::dfff")
+	for spec, want := range map[string][]string{
+		"addresses: [192.0.2.0/24]":                  {ipv4},
+		"addresses: ['2001:db8::/64']":               {ipv6},
+		"addresses: ['2001:db8::/64', 192.0.2.0/24]": {ipv4, ipv6},
+		"addresses: [192.0.2.1-192.0.2.254]":         {ipv4},
+		"addresses: [192.0.2.0/25, 192.0.2.128/25]":  {ipv4},
+		"addresses: ['2001:db8::/48']":               {ipv6}, // only the first of two subnets
+		"addresses: [198.51.100.8/29]":               {hint("198.51.100.8/29", "198.51.100.14")},
+
+		"{addresses: [192.0.2.0/24], autoAssign: false}": nil,
+		"addresses: [192.0.2.2-192.0.2.254]":             nil,
+		"addresses: [192.0.2.0/25, 192.0.2.192/26]":      nil,
+		"addresses: ['2001:db8::1:0/112']":               nil,
+		"addresses: [203.0.113.0/24]":                    nil, // a single IP and a point-to-point link
+		"addresses: [10.0.0.0/24]":                       nil,
+		"dhcp: {subnet: 192.0.2.0/24}":                   nil,
+	} {
+		objs := snapshot.Objects{
+			Nodes: []*corev1.Node{node("n1", nil), node("n2", nil)},
+			ConfigurationStates: []*v1beta1.ConfigurationState{
+				speakerOn("n1", nil, "2001:db8:0:1::/64", "198.51.100.8/29", "203.0.113.1/32", "203.0.113.4/30"),
+				speakerOn("n2", nil, "2001:db8::/64", "192.0.2.0/24"),
+			},
+			Pools: []*v1beta1.IPAddressPool{pool(t, "lan", 1, spec)},
+		}
+		if diff := cmp.Diff(want, lines(build(objs).problems)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", spec, diff)
+		}
+	}
+}
+
 func TestDuplicatePeers(t *testing.T) {
 	t.Parallel()
 	const (
