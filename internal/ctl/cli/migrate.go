@@ -195,6 +195,10 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 		return status.AwaitHealthy(ctx, out, view, namespace, scope)
 	}
 	kubectlFlags := m.source.printedFlagsFor("kubectl").text
+	target.ControllerHoldup = func(ctx context.Context, namespace, deployment string) string {
+		herald := install.Cluster{Client: target.Client, Namespace: namespace}
+		return herald.ControllerHoldup(ctx, deployment, kubectlFlags).Text
+	}
 	target.SpeakerHoldup = func(ctx context.Context, namespace, daemonSet string) string {
 		herald := install.Cluster{Client: target.Client, Namespace: namespace}
 		return herald.SpeakerHoldup(ctx, daemonSet, kubectlFlags).Text

@@ -5,20 +5,28 @@ package install
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/go-logr/logr"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/kube"
 )
+
+// annotationRevision has the same value on a Deployment and on its newest ReplicaSet.
+const annotationRevision = "deployment.kubernetes.io/revision"
 
 // unreadyPods are the Pods of a workload that are not ready.
 type unreadyPods struct {
@@ -55,12 +63,58 @@ func (c *Cluster) unreadyPods(ctx context.Context, labels map[string]string) (un
 	return unready, err
 }
 
-// Holdup is what the rollout of the speakers is waiting for.
+// Holdup is what the rollout of the controller or the speakers is waiting for.
 type Holdup struct {
-	// Text is for the user. It is empty if no speaker is holding up the rollout.
+	// Text is for the user. It is empty if no Pod is holding up the rollout.
 	Text string
 	// Blocked is true if the rollout cannot finish until a dead node returns, or the user steps in.
 	Blocked bool
+}
+
+// ControllerHoldup is SpeakerHoldup for the controller's Deployment. Call it only while waiting for that.
+func (c *Cluster) ControllerHoldup(ctx context.Context, deployment, kubectlFlags string) Holdup {
+	controller := &appsv1.Deployment{}
+	err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: deployment}, controller)
+	if err != nil || controller.Status.ObservedGeneration < controller.Generation {
+		return Holdup{}
+	}
+	unready, err := c.unreadyPods(ctx, controller.Spec.Selector.MatchLabels)
+	if err != nil {
+		return Holdup{}
+	}
+	isIrrelevant := func(pod corev1.Pod) bool { return !c.waitsFor(ctx, controller, &pod) }
+	if stranded := slices.DeleteFunc(unready.stranded, isIrrelevant); len(stranded) > 0 {
+		var fix string
+		if toleratesDeadNodes(&controller.Spec.Template.Spec) { // a new Pod could land on the same node
+			fix = adviseDeletingNodes(api.ComponentController, stranded, kubectlFlags)
+		} else {
+			fix = c.adviseDeletingPods(ctx, controller.Spec.Selector, stranded, kubectlFlags)
+		}
+		cause := "an unreachable node blocks the rollout of the controller: " + describePods(stranded)
+		return Holdup{Text: cause + "\n" + fix, Blocked: true}
+	}
+	if restarting := slices.DeleteFunc(unready.restarting, isIrrelevant); len(restarting) > 0 {
+		return Holdup{Text: "waiting for the controller on " + preflight.List(nodesOf(restarting))}
+	}
+	return Holdup{}
+}
+
+// waitsFor reports whether the rollout of a Deployment waits for one of its Pods that is not ready. A rolling update
+// goes on without the Pods of earlier revisions, and without those that are terminating.
+func (c *Cluster) waitsFor(ctx context.Context, deployment *appsv1.Deployment, pod *corev1.Pod) bool {
+	if deployment.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType && deployment.Status.Replicas == 0 {
+		return true // no new Pod is created until all old ones are gone
+	}
+	owner := metav1.GetControllerOf(pod)
+	if owner == nil {
+		return false
+	}
+	var replicaSet appsv1.ReplicaSet
+	if err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: owner.Name}, &replicaSet); err != nil {
+		return false
+	}
+	upToDate := replicaSet.Annotations[annotationRevision] == deployment.Annotations[annotationRevision]
+	return upToDate && pod.DeletionTimestamp == nil
 }
 
 // SpeakerHoldup explains the rollout of the speakers' DaemonSet. It is best effort, and returns the zero value if it
@@ -70,7 +124,7 @@ func (c *Cluster) SpeakerHoldup(ctx context.Context, daemonSet, kubectlFlags str
 	if err != nil {
 		return Holdup{}
 	}
-	if result, blocked := checkStranded(set, unready.stranded, kubectlFlags); blocked {
+	if result, blocked := c.checkStranded(ctx, set, unready.stranded, kubectlFlags); blocked {
 		return Holdup{Text: result.Message + "\n" + result.Fix, Blocked: true}
 	}
 	if len(unready.restarting) == 0 {
@@ -111,37 +165,75 @@ func describeRestarting(speakers []corev1.Pod, sessions []v1alpha1.BGPSession) s
 }
 
 // checkStranded reports whether the speakers on dead nodes keep a rollout from finishing, and how to get past them.
-func checkStranded(set *appsv1.DaemonSet, stranded []corev1.Pod, kubectlFlags string) (preflight.Result, bool) {
-	var described, pods, nodes []string
-	for _, pod := range stranded {
-		described = append(described, fmt.Sprintf("Pod %s on node %s", pod.Name, pod.Spec.NodeName))
-		pods = append(pods, pod.Name)
-		nodes = append(nodes, pod.Spec.NodeName)
-	}
+func (c *Cluster) checkStranded(
+	ctx context.Context, set *appsv1.DaemonSet, stranded []corev1.Pod, kubectlFlags string,
+) (preflight.Result, bool) {
 	result := preflight.Result{
 		Severity: preflight.Failure,
-		Message:  "an unreachable node blocks the rollout of the speakers: " + preflight.List(described),
-	}
-	toleratesDeadNodes := func(t corev1.Toleration) bool {
-		return t.ToleratesTaint(logr.Discard(), unreachableTaint(), false)
+		Message:  "an unreachable node blocks the rollout of the speakers: " + describePods(stranded),
 	}
 	switch {
 	case len(stranded) == 0:
 		return preflight.Result{}, false
-	case slices.ContainsFunc(set.Spec.Template.Spec.Tolerations, toleratesDeadNodes):
+	case toleratesDeadNodes(&set.Spec.Template.Spec):
 		// The DaemonSet would recreate a deleted Pod, and wait for it whatever maxUnavailable is.
-		result.Fix = fmt.Sprintf("speaker.tolerations covers unreachable nodes, so repair the node, or delete it:\n"+
-			"  kubectl%s delete node %s", kubectlFlags, strings.Join(nodes, " "))
+		result.Fix = adviseDeletingNodes(api.ComponentSpeaker, stranded, kubectlFlags)
 	case exhaustsMaxUnavailable(set, len(stranded)):
-		result.Fix = fmt.Sprintf("Repair the node, or force-delete the Pod:\n"+
-			"  kubectl%s delete pod %s --namespace %s --force\n"+
+		result.Fix = c.adviseDeletingPods(ctx, set.Spec.Selector, stranded, kubectlFlags) + fmt.Sprintf("\n"+
 			"Or set the chart value speaker.updateStrategy.rollingUpdate.maxUnavailable=%d.\n"+
-			"With that value, the final status check still reports the Pod.",
-			kubectlFlags, strings.Join(pods, " "), set.Namespace, len(stranded)+1)
+			"With that value, the final status check still reports the Pod.", len(stranded)+1)
 	default:
 		return preflight.Result{}, false
 	}
 	return result, true
+}
+
+func toleratesDeadNodes(pod *corev1.PodSpec) bool {
+	return slices.ContainsFunc(pod.Tolerations, func(t corev1.Toleration) bool {
+		return t.ToleratesTaint(logr.Discard(), unreachableTaint(), false)
+	})
+}
+
+func describePods(pods []corev1.Pod) string {
+	var described []string
+	for _, pod := range pods {
+		described = append(described, fmt.Sprintf("Pod %s on node %s", pod.Name, pod.Spec.NodeName))
+	}
+	return preflight.List(described)
+}
+
+// nodesOf returns the nodes of some Pods, each once, sorted.
+func nodesOf(pods []corev1.Pod) []string {
+	nodes := sets.New[string]()
+	for _, pod := range pods {
+		nodes.Insert(pod.Spec.NodeName)
+	}
+	return sets.List(nodes)
+}
+
+func adviseDeletingNodes(component string, stranded []corev1.Pod, kubectlFlags string) string {
+	return fmt.Sprintf("%s.tolerations covers unreachable nodes, so repair the node, or delete it:\n"+
+		"  kubectl%s delete node %s", component, kubectlFlags, strings.Join(nodesOf(stranded), " "))
+}
+
+// adviseDeletingPods returns a command that deletes the stranded Pods of one workload, and all other Pods of its
+// release on their nodes. Otherwise, those would block the next rollout, or fail the final status check.
+func (c *Cluster) adviseDeletingPods(
+	ctx context.Context, workload *metav1.LabelSelector, stranded []corev1.Pod, kubectlFlags string,
+) string {
+	release := maps.Clone(workload.MatchLabels)
+	delete(release, kube.LabelComponent)
+	others, _ := c.pods(ctx, release) // best effort
+	deadNodes := nodesOf(stranded)
+	names := sets.New[string]()
+	for _, pod := range slices.Concat(stranded, others) {
+		if slices.Contains(deadNodes, pod.Spec.NodeName) {
+			names.Insert(pod.Name)
+		}
+	}
+	const format = "Repair the node, or force-delete Herald's Pods on it:\n" +
+		"  kubectl%s delete pod %s --namespace %s --force"
+	return fmt.Sprintf(format, kubectlFlags, strings.Join(sets.List(names), " "), c.Namespace)
 }
 
 // exhaustsMaxUnavailable reports whether a DaemonSet has outdated Pods, but may not replace any while this many others

@@ -27,7 +27,7 @@ import (
 )
 
 const blockedByNode1 = `an unreachable node blocks the rollout of the speakers: Pod speaker-a on node node1
-Repair the node, or force-delete the Pod:
+Repair the node, or force-delete Herald's Pods on it:
   kubectl --context=prod delete pod speaker-a --namespace lb --force
 Or set the chart value speaker.updateStrategy.rollingUpdate.maxUnavailable=2.
 With that value, the final status check still reports the Pod.`
@@ -64,7 +64,8 @@ func newStuckRollout() *stuckRollout {
 }
 
 func componentMeta(name, component string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Namespace: "lb", Name: name, Labels: map[string]string{kube.LabelComponent: component}}
+	labels := map[string]string{kube.LabelComponent: component, "app.kubernetes.io/instance": "herald"}
+	return metav1.ObjectMeta{Namespace: "lb", Name: name, Labels: labels}
 }
 
 func unreadyPod(name, component, node string) corev1.Pod {
@@ -191,10 +192,105 @@ func TestBlockedRolloutNamesTheSpeakerAndAdvisesNoRollback(t *testing.T) {
 		r := newStuckRollout()
 		r.others = append(r.others, new(unreadyPod("controller-a", "controller", "node1")))
 		err := r.installer(t).awaitRollout(t.Context(), &Plan{upgrade: true, workloads: &r.workloads})
-		if !errors.Is(err, poll.ErrTimeout) || !strings.HasSuffix(err.Error(), "speakers ready\n"+blockedByNode1) {
+		want := strings.Replace(blockedByNode1, "delete pod ", "delete pod controller-a ", 1)
+		if !errors.Is(err, poll.ErrTimeout) || !strings.HasSuffix(err.Error(), "speakers ready\n"+want) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+const controllerBlockedByNode1 = `an unreachable node blocks the rollout of the controller: Pod controller-a on node node1
+Repair the node, or force-delete Herald's Pods on it:
+  kubectl --context=prod delete pod controller-a speaker-a --namespace lb --force`
+
+// strandController puts the first Pod of the controller's second revision on node1, and returns it.
+func (r *stuckRollout) strandController() *corev1.Pod {
+	r.controller.Annotations = map[string]string{annotationRevision: "2"}
+	r.controller.Status = appsv1.DeploymentStatus{Replicas: 3, UpdatedReplicas: 1, AvailableReplicas: 2}
+	replicaSet := &appsv1.ReplicaSet{ObjectMeta: componentMeta("controller-2", "controller")}
+	replicaSet.Annotations = map[string]string{annotationRevision: "2"}
+	pod := unreadyPod("controller-a", "controller", "node1")
+	pod.OwnerReferences = []metav1.OwnerReference{{Name: replicaSet.Name, Controller: new(true)}}
+	r.others = append(r.others, replicaSet, &pod)
+	return &pod
+}
+
+func TestControllerHoldup(t *testing.T) {
+	t.Parallel()
+	blocked := Holdup{Text: controllerBlockedByNode1, Blocked: true}
+	for name, tt := range map[string]struct {
+		change func(*stuckRollout, *corev1.Pod)
+		want   Holdup
+	}{
+		"dead node": {func(*stuckRollout, *corev1.Pod) {}, blocked},
+		"the speaker is still marked ready": {func(r *stuckRollout, _ *corev1.Pod) {
+			r.pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		}, blocked},
+		"Pods of other nodes and releases are spared": {func(r *stuckRollout, _ *corev1.Pod) {
+			metallb := unreadyPod("metallb-speaker", "speaker", "node1")
+			metallb.Labels["app.kubernetes.io/instance"] = "metallb"
+			r.others = append(r.others, &metallb, new(unreadyPod("speaker-b", "speaker", "node2")))
+		}, blocked},
+		"not tainted yet": {
+			func(r *stuckRollout, _ *corev1.Pod) { r.node.Spec.Taints = nil },
+			Holdup{Text: "waiting for the controller on node1"},
+		},
+		"outdated":         {func(r *stuckRollout, _ *corev1.Pod) { r.controller.Annotations[annotationRevision] = "3" }, Holdup{}},
+		"not observed yet": {func(r *stuckRollout, _ *corev1.Pod) { r.controller.Generation = 3 }, Holdup{}},
+		"terminating":      {func(_ *stuckRollout, pod *corev1.Pod) { terminate(pod) }, Holdup{}},
+		"terminating, with Recreate": {func(r *stuckRollout, pod *corev1.Pod) {
+			terminate(pod)
+			r.controller.Spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
+			r.controller.Status = appsv1.DeploymentStatus{}
+		}, blocked},
+		"tolerates every taint": {func(r *stuckRollout, _ *corev1.Pod) {
+			r.controller.Spec.Template.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+		}, Holdup{Blocked: true, Text: `an unreachable node blocks the rollout of the controller: Pod controller-a on node node1
+controller.tolerations covers unreachable nodes, so repair the node, or delete it:
+  kubectl --context=prod delete node node1`}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newStuckRollout()
+			tt.change(r, r.strandController())
+			in := r.installer(t)
+			got := in.ControllerHoldup(t.Context(), "controller", in.Helm.KubectlFlags)
+			if diff := cmp.Diff(tt.want, got); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestRolloutBlamesTheControllerOnlyIfItWaitsForIt(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		status     appsv1.DeploymentStatus
+		noSpeakers bool
+		want       string
+	}{
+		"upgrade":              {status: appsv1.DeploymentStatus{Replicas: 3, UpdatedReplicas: 1, AvailableReplicas: 2}, want: "controller"},
+		"no replica started":   {status: appsv1.DeploymentStatus{Replicas: 2, UpdatedReplicas: 2}, want: "controller"},
+		"no speakers":          {status: appsv1.DeploymentStatus{Replicas: 2, UpdatedReplicas: 2}, noSpeakers: true, want: "controller"},
+		"another one is ready": {status: appsv1.DeploymentStatus{Replicas: 2, UpdatedReplicas: 2, AvailableReplicas: 1}, want: "speakers"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				r := newStuckRollout()
+				r.strandController()
+				r.controller.Status = tt.status
+				in := r.installer(t)
+				if tt.noSpeakers {
+					r.speaker = appsv1.DaemonSet{}
+				}
+				err := in.awaitRollout(t.Context(), &Plan{workloads: &r.workloads})
+				if !errors.Is(err, poll.ErrTimeout) || !strings.Contains(err.Error(), "blocks the rollout of the "+tt.want) {
+					t.Errorf("got %v", err)
+				}
+			})
+		})
+	}
 }
 
 func TestRolloutDoesNotWaitForAControllerOnADeadNode(t *testing.T) {
@@ -219,8 +315,8 @@ func TestRolloutDoesNotWaitForAControllerOnADeadNode(t *testing.T) {
 				terminate(&pod)
 			}
 			r.others = append(r.others, &pod)
-			if _, done, err := r.installer(t).rollout(t.Context(), &r.workloads); done != tt.done || err != nil {
-				t.Errorf("done = %t, error = %v; want done = %t", done, err, tt.done)
+			if state, err := r.installer(t).rollout(t.Context(), &r.workloads); state.done != tt.done || err != nil {
+				t.Errorf("done = %t, error = %v; want done = %t", state.done, err, tt.done)
 			}
 		})
 	}

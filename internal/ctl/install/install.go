@@ -5,6 +5,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -182,7 +183,7 @@ func (in *Installer) checkNodes(ctx context.Context, p *Plan) preflight.Result {
 	if err == nil && !equality.Semantic.DeepEqual(installed.speaker.Spec.Template, set.Spec.Template) {
 		set.Status.UpdatedNumberScheduled = 0
 	}
-	if failure, blocked := checkStranded(set, unready.stranded, in.Helm.KubectlFlags); blocked {
+	if failure, blocked := in.checkStranded(ctx, set, unready.stranded, in.Helm.KubectlFlags); blocked {
 		return failure
 	}
 	return result
@@ -346,22 +347,23 @@ func (in *Installer) awaitRollout(ctx context.Context, p *Plan) error {
 	pending := "the rollout"
 	var holdup Holdup
 	err := poll.Until(ctx, in.Timeout, func() (string, error) {
-		progress, done, err := in.rollout(ctx, p.workloads)
+		state, err := in.rollout(ctx, p.workloads)
+		progress := state.progress
 		if err == nil {
 			pending = "the rollout: " + progress
 		} else {
 			// The API server may be restarting, so keep waiting, but don't extend the timeout.
 			progress = err.Error()
 		}
-		if !done && p.workloads.hasSpeakers() {
-			holdup = in.SpeakerHoldup(ctx, p.workloads.speaker.Name, in.Helm.KubectlFlags)
+		if !state.done {
+			holdup = in.holdup(ctx, p.workloads, state)
 			progress = strings.TrimSuffix(progress+"; "+holdup.Text, "; ")
 		}
 		if progress != printed {
 			fmt.Fprintln(in.Out, "  "+strings.ReplaceAll(progress, "\n", "\n  "))
 			printed = progress
 		}
-		if done {
+		if state.done {
 			return "", nil
 		}
 		return pending, nil
@@ -374,6 +376,17 @@ func (in *Installer) awaitRollout(ctx context.Context, p *Plan) error {
 		return fmt.Errorf("%w\nTo undo the upgrade: %s", err, in.Helm.printed("rollback"))
 	}
 	return err
+}
+
+// holdup explains an unfinished rollout. A blocked controller comes first, because its fix also unblocks the speakers.
+func (in *Installer) holdup(ctx context.Context, w *workloads, state rolloutState) (holdup Holdup) {
+	if state.awaitsController {
+		holdup = in.ControllerHoldup(ctx, w.controller.Name, in.Helm.KubectlFlags)
+	}
+	if holdup.Blocked || !w.hasSpeakers() {
+		return holdup
+	}
+	return cmp.Or(in.SpeakerHoldup(ctx, w.speaker.Name, in.Helm.KubectlFlags), holdup)
 }
 
 func (in *Installer) ignores(name checkName) bool {

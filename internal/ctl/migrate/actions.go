@@ -96,7 +96,8 @@ func checkSpeakerNodes(metallb Workload) action {
 				return err
 			}
 			return fmt.Errorf("only MetalLB has a speaker on %s: set the speaker.tolerations, speaker.nodeSelector "+
-				"or speaker.affinity value to match, and add it with -- -f FILE", render.Enumerate(missing, 5))
+				"or speaker.affinity value to match, and add it with -- -f FILE. If the node is down, force-delete "+
+				"MetalLB's Pods on it instead", render.Enumerate(missing, 5))
 		},
 	}
 }

@@ -37,6 +37,8 @@ type Cluster struct {
 	AwaitHealthy func(ctx context.Context, out io.Writer, namespace string, scope status.Scope) error
 	// SpeakerHoldup says what the rollout of Herald's speakers is waiting for, or returns "" if that is unknown.
 	SpeakerHoldup func(ctx context.Context, namespace, daemonSet string) string
+	// ControllerHoldup does the same for Herald's controller.
+	ControllerHoldup func(ctx context.Context, namespace, deployment string) string
 	// View reads the cluster, and plans it as Herald would with MetalLB's namespace and flags.
 	View func(ctx context.Context, f Found) (*ctl.View, error)
 	// Warn reports a problem that does not stop the migration.

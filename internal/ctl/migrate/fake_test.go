@@ -79,7 +79,8 @@ func (c *fakeCluster) cluster() Cluster {
 	warn := func(message string) { c.warnings = append(c.warnings, message) }
 	return Cluster{
 		Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy, View: c.view,
-		SpeakerHoldup: func(context.Context, string, string) string { return "" },
+		ControllerHoldup: func(context.Context, string, string) string { return "" },
+		SpeakerHoldup:    func(context.Context, string, string) string { return "" },
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -149,8 +150,36 @@ func (r release) completePending(ctx context.Context, c Cluster) error {
 	return err
 }
 
+// holdupPrinter prints what holds up a rollout, whenever that changes.
+type holdupPrinter struct {
+	out  io.Writer
+	last string
+}
+
+func (p *holdupPrinter) print(holdup string) {
+	if holdup != "" && holdup != p.last {
+		fmt.Fprintln(p.out, "     "+strings.ReplaceAll(holdup, "\n", "\n     "))
+		p.last = holdup
+	}
+}
+
+// awaitController waits for the rollout of the controller, and prints what holds it up.
 func (r release) awaitController() action {
-	return awaitRollout(ref{kindDeployment, r.namespace, releaseName + "-controller"})
+	controller := ref{kindDeployment, r.namespace, releaseName + "-controller"}
+	return action{
+		description: "wait for the rollout of " + controller.String(),
+		run: func(ctx context.Context, c Cluster) error {
+			holdups := holdupPrinter{out: c.out}
+			return poll.Until(ctx, defaultTimeout, func() (string, error) {
+				o, err := get[object](ctx, c.Client, controller)
+				if err != nil || o.rolledOut() {
+					return "", err
+				}
+				holdups.print(c.ControllerHoldup(ctx, r.namespace, controller.name))
+				return "its Pods; check them and their nodes", nil
+			})
+		},
+	}
 }
 
 // awaitSpeakers waits for the rollout of the speakers, and prints what holds it up. Each updated node restarts the
@@ -160,16 +189,13 @@ func (r release) awaitSpeakers() action {
 	return action{
 		description: "wait for the rollout of " + speakers.String(),
 		run: func(ctx context.Context, c Cluster) error {
-			printed := ""
+			holdups := holdupPrinter{out: c.out}
 			return poll.Until(ctx, defaultTimeout, func() (string, error) {
 				o, err := get[object](ctx, c.Client, speakers)
 				if err != nil || o.rolledOut() {
 					return "", err
 				}
-				if holdup := c.SpeakerHoldup(ctx, r.namespace, speakers.name); holdup != "" && holdup != printed {
-					fmt.Fprintln(c.out, "     "+strings.ReplaceAll(holdup, "\n", "\n     "))
-					printed = holdup
-				}
+				holdups.print(c.SpeakerHoldup(ctx, r.namespace, speakers.name))
 				const format = "its Pods (see above): %d of %d are updated"
 				return fmt.Sprintf(format, o.Status.UpdatedNumberScheduled, o.Status.DesiredNumberScheduled), nil
 			})

@@ -55,3 +55,19 @@ func TestStuckRolloutIsExplainedOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestStuckControllerIsExplainedOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fake := newFakeCluster(t, "[{kind: Deployment, metadata: {name: herald-controller, namespace: lb}}]")
+		fake.heraldCrashes = true
+		var out strings.Builder
+		c := fake.cluster()
+		c.out = &out
+		c.ControllerHoldup = func(context.Context, string, string) string { return "cause\nfix" }
+		err := release{namespace: "lb"}.awaitController().run(t.Context(), c)
+		if !errors.Is(err, poll.ErrTimeout) || out.String() != "     cause\n     fix\n" {
+			t.Errorf("got output %q and error %v", &out, err)
+		}
+	})
+}
