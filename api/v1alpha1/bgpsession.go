@@ -104,6 +104,11 @@ type BGPSessionStatus struct {
 	// +kubebuilder:validation:items:Enum=IPv4;IPv6
 	UnsentFamilies []string `json:"unsentFamilies,omitempty"`
 
+	// gracefulRestartTime is how long the router keeps the node's routes while its speaker restarts. It is set only if
+	// the session is up, and has negotiated graceful restart.
+	// +optional
+	GracefulRestartTime *metav1.Duration `json:"gracefulRestartTime,omitempty"`
+
 	// waiting lists the Services, as namespace/name, whose routes are held back until kube-proxy can forward their
 	// traffic on this node. At most 1000 are listed.
 	// +optional

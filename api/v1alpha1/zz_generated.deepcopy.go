@@ -86,6 +86,11 @@ func (in *BGPSessionStatus) DeepCopyInto(out *BGPSessionStatus) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.GracefulRestartTime != nil {
+		in, out := &in.GracefulRestartTime, &out.GracefulRestartTime
+		*out = new(v1.Duration)
+		**out = **in
+	}
 	if in.Waiting != nil {
 		in, out := &in.Waiting, &out.Waiting
 		*out = make([]string, len(*in))

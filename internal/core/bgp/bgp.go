@@ -222,6 +222,8 @@ type SessionState struct {
 	Prefixes int
 	// HoldTime is the negotiated hold time, or 0 if the hold timer is disabled. It is valid only in Established.
 	HoldTime time.Duration
+	// RestartTime is Machine.RestartTime.
+	RestartTime time.Duration
 	// Closed is the number of connections that have ended before Established, since the session was last up.
 	Closed int
 	// Sent and Received count the messages of all connections of the session.

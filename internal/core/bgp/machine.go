@@ -41,6 +41,7 @@ type Config struct {
 type Machine struct {
 	cfg   Config
 	state State
+	sent  Open // this node's OPEN, once it has been queued
 	peer  Open // the router's OPEN, once it has been accepted
 
 	proposedHold    time.Duration // the hold time in this node's OPEN
@@ -106,6 +107,7 @@ func (m *Machine) sendOpen() {
 		Restarted:          cfg.Key.GracefulRestart && !cfg.WasUp,
 		ExtendedParameters: m.peer.ExtendedParameters,
 	}
+	m.sent = open
 	m.queue = append(m.queue, open)
 	m.proposedHold = open.Hold
 	m.openDueAt = time.Time{}
@@ -136,6 +138,15 @@ func (m *Machine) Unsent() (out [2]bool) {
 		out[hop.family] = !hop.usable()
 	}
 	return out
+}
+
+// RestartTime returns how long the router keeps the routes if the speaker restarts (RFC 4724). It is 0 unless the
+// session is established, and has negotiated graceful restart.
+func (m *Machine) RestartTime() time.Duration {
+	if m.state != Established || !m.peer.RestartHelper {
+		return 0
+	}
+	return m.sent.RestartTime
 }
 
 // Set takes all desired routes, sorted by prefix. They are sent when the session is established. After that, only

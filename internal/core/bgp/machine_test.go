@@ -91,6 +91,24 @@ func TestMachineEstablishes(t *testing.T) {
 	}
 }
 
+// The restart time is the one in the OPEN, and counts only if the router has the capability.
+func TestMachineRestartTime(t *testing.T) {
+	t.Parallel()
+	for helper, want := range map[bool]time.Duration{true: time.Minute, false: 0} {
+		cfg := config()
+		cfg.Key.GracefulRestart = true
+		cfg.Timers.Restart = time.Minute
+		o := peerOpen()
+		o.RestartHelper = helper
+		m, _ := up(t, cfg, o)
+		cfg.Timers.Restart = time.Hour
+		m.SetTimers(cfg.Timers)
+		if got := m.RestartTime(); got != want {
+			t.Errorf("router with the capability: %t: restart time %v, want %v", helper, got, want)
+		}
+	}
+}
+
 // TestMachineTimers checks that a KEEPALIVE is sent every third of the negotiated hold time, and that the session
 // closes when the hold timer expires.
 func TestMachineTimers(t *testing.T) {

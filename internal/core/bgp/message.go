@@ -72,6 +72,9 @@ type Open struct {
 	RestartTime time.Duration
 	// Restarted is the Restart State bit of RFC 4724. It is set only in messages to send.
 	Restarted bool
+	// RestartHelper means that the router has the graceful restart capability, and so keeps the routes of a speaker
+	// that asks for it. It is set only in received messages.
+	RestartHelper bool
 	// ExtendedParameters means that the optional parameters have two-byte lengths (RFC 9072).
 	ExtendedParameters bool
 }

@@ -70,6 +70,7 @@ func TestOpenRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		o.RestartHelper = true // every OPEN that is sent has the capability
 		if diff := cmp.Diff(o, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}

@@ -55,6 +55,8 @@ func decodeOpen(body []byte) (bgp.Message, error) {
 			o.AS = binary.BigEndian.Uint32(c.value)
 		case code == packet.BGP_CAP_EXTENDED_NEXTHOP && allowsIPv4OverIPv6(c.value):
 			o.ExtendedNextHop = true
+		case code == packet.BGP_CAP_GRACEFUL_RESTART && len(c.value) >= 2:
+			o.RestartHelper = true
 		}
 	}
 	// Without the multiprotocol capability, the router speaks IPv4 (RFC 4760, section 8).

@@ -202,6 +202,7 @@ func (p *peering) report() {
 		st.HoldTime = p.machine.HoldTime()
 		st.Notice = p.machine.Notice()
 		st.Unsent = p.machine.Unsent()
+		st.RestartTime = p.machine.RestartTime()
 		if st.State == bgp.Established && st.Notice == "" {
 			st.Notice = p.session.desired.Notice
 		}

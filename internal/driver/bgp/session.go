@@ -161,6 +161,7 @@ func (s *session) failed(state bgp.State, end bgp.End) {
 		st.Prefixes = 0
 		st.Notice = ""
 		st.Unsent = [2]bool{}
+		st.RestartTime = 0
 		// Keep an error for at least StableAfter, unless the session has been up since. Attempts to reach a router that
 		// is down may alternate between errors, which would flood the log and the status.
 		replaceable := wasUp || st.LastError == "" || now.Sub(s.lastErrorAt) >= bgp.StableAfter

@@ -88,6 +88,11 @@ spec:
                   gateway is the default gateway that the node peers with, in the form ADDRESS%INTERFACE. It is set only if the
                   BGPPeer uses defaultGateways.
                 type: string
+              gracefulRestartTime:
+                description: |-
+                  gracefulRestartTime is how long the router keeps the node's routes while its speaker restarts. It is set only if
+                  the session is up, and has negotiated graceful restart.
+                type: string
               holdTime:
                 description: |-
                   holdTime is the hold time in use: the lower of the BGPPeer's holdTime and the router's. 0s means that the hold
