@@ -171,6 +171,9 @@ const (
 	ConditionPrefixL2 = "l2." + GroupHerald + "/"
 	// ConditionPrefixBGP is followed by the node that ConditionAnnounced names, of all that advertise the Service.
 	ConditionPrefixBGP = "bgp." + GroupHerald + "/"
+	// ConditionPrefixRestart is followed by how long routers keep that node's routes while its speaker restarts, such
+	// as 2m0s. It is a subdomain of ConditionPrefixBGP, and may be preceded by an IP in the same way.
+	ConditionPrefixRestart = "restart." + ConditionPrefixBGP
 )
 
 // Reasons of the conditions of a ConfigurationState.

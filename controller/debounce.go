@@ -10,7 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// subject is something whose state is debounced: a condition of a Service, or the liveness of a node.
+// subject is something whose state is debounced: a condition of a Service, or the liveness of a node. With both
+// a Service and a node, it is the graceful restart of the speaker that advertises the Service.
 type subject struct {
 	service model.ServiceKey
 	// condition is the type of the Service's condition.
@@ -51,4 +52,10 @@ func (d *debouncer) observe(id subject, code reason.Code, delay time.Duration) (
 	}
 	d.requeueAfter = kube.Sooner(d.requeueAfter, remaining)
 	return false
+}
+
+// wasObserved reports whether the previous reconcile observed a subject.
+func (d *debouncer) wasObserved(id subject) bool {
+	_, known := d.previous[id]
+	return known
 }

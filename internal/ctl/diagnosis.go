@@ -7,11 +7,14 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -68,10 +71,28 @@ func gatewayField(ip netip.Addr) string {
 func NeedsAttention(why reason.Reason) bool { return FixOf(why.Code) != "" }
 
 // Announced reports whether some node announces a part, with either protocol, according to the speakers. A part is the
-// IPs of a Service that are announced together, usually all of them.
+// IPs of a Service that are announced together, usually all of them. Routes that routers keep during a graceful restart
+// count too.
 func (v *View) Announced(id model.Part) bool {
 	advertises := func(p announce.Path) bool { return p.Announces() }
-	return len(v.Owners(id)) > 0 || slices.ContainsFunc(v.BGPPaths[id], advertises)
+	return len(v.Owners(id)) > 0 || slices.ContainsFunc(v.BGPPaths[id], advertises) || v.RestartingNode(id) != ""
+}
+
+// RestartingNode returns the node whose routes to a part routers keep while its speaker restarts, or the empty name.
+// It relies on the controller, which removes the restart time from the Service when that is over. A speaker that is
+// ready has finished restarting, so an upgrade does not succeed on routes that are about to expire.
+func (v *View) RestartingNode(id model.Part) model.NodeName {
+	last := snapshot.RecordOf(v.Objects[id.Service]).AnnouncerOf(id.IP)
+	if last.RestartTime == 0 || v.Down(api.ComponentController, "") {
+		return ""
+	}
+	isReadySpeaker := func(p cluster.ComponentPod) bool {
+		return p.Component == api.ComponentSpeaker && p.Node == string(last.Node) && p.Ready
+	}
+	if announce.PathOf(v.BGPPaths[id], last.Node) == nil || slices.ContainsFunc(v.Cluster.Pods, isReadySpeaker) {
+		return ""
+	}
+	return last.Node
 }
 
 // WhyUnreachable reports whether a part is unreachable, and why. It may run for thousands of Services, so unlike

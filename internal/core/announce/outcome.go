@@ -34,6 +34,9 @@ type Announcer struct {
 	// LastOwner is the node that answers ARP and NDP, or else the last one that did: clients still send to that node.
 	// When all speakers start at once, they know nothing else about the owner.
 	LastOwner model.NodeName
+	// RestartTime is how long routers keep the routes of Node while its speaker restarts (RFC 4724), or 0. It is
+	// recorded because the speaker's own reports are deleted with its Pod.
+	RestartTime time.Duration
 }
 
 // Active reports whether a node announces at least one IP of the Service.
@@ -66,6 +69,17 @@ type Outcome struct {
 	// reported directly. Conclusions drawn from missing or contradictory reports wait, because they are often
 	// transient.
 	Delay time.Duration
+	// MayBeRestart means that no node advertises the part, but that routers still have the previous Announcer's routes
+	// if its speaker stopped less than its RestartTime ago. In that case, use DuringRestart instead of this Outcome.
+	MayBeRestart bool
+}
+
+// DuringRestart returns the Outcome of a part while routers keep the routes of its previous Announcer. It is the same
+// as before the speaker stopped, so that a graceful restart causes no write.
+func DuringRestart(previous Announcer) Outcome {
+	out := announcedBy(previous.Node, ProtocolBGP)
+	out.Announcer.RestartTime = previous.RestartTime
+	return out.withLastOwner(previous.LastOwner)
 }
 
 // withLastOwner records the most recent L2 owner, if any, in the outcome and in its message.
@@ -196,7 +210,7 @@ func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
 	if !r.PartCoveredByBGP(id) {
 		return r.nobodyAnswers(id, last)
 	}
-	out := r.routed(id, previous.nodeFor(ProtocolBGP))
+	out := r.routed(id, previous)
 	if r.hasL2Candidates(id) {
 		return out.withLastOwner(last)
 	}
@@ -264,20 +278,23 @@ func (r *Outcomes) answeredByOne(id model.Part, report Report, last model.NodeNa
 	return out
 }
 
-// routed is the Outcome of a Service for which no node answers ARP and NDP. previous is the node that was last named
-// as announcing it with BGP, if any.
-func (r *Outcomes) routed(id model.Part, previous model.NodeName) Outcome {
-	if why := r.routedElsewhere(r.part(id).Service); why.Code != "" {
+// routed is the Outcome of a Service for which no node answers ARP and NDP. recorded is the Announcer that was
+// recorded last.
+func (r *Outcomes) routed(id model.Part, recorded Announcer) Outcome {
+	svc := r.part(id).Service
+	previous := recorded.nodeFor(ProtocolBGP)
+	if why := r.routedElsewhere(svc); why.Code != "" {
 		return Outcome{Reason: why, Delay: Debounce} // its Pods may be on their way to that node
 	}
 	node, ok := r.announcingNode(r.paths[id], previous)
 	if !ok {
-		return Outcome{Reason: r.nobodyRoutes(id), Delay: Debounce}
+		return Outcome{Reason: r.nobodyRoutes(id), Delay: Debounce, MayBeRestart: r.mayBeRestart(id, recorded)}
 	}
 	out := announcedBy(node, ProtocolBGP)
 	if why := r.unreachableIP(id, false); why.Code != "" {
 		return out.partial(why)
 	}
+	out.Announcer.RestartTime = PathOf(r.paths[id], node).restartTime(svc.Assigned)
 	if previous != "" {
 		return out
 	}
@@ -286,6 +303,19 @@ func (r *Outcomes) routed(id model.Part, previous model.NodeName) Outcome {
 		out.Delay = Debounce // its L2 owner may be about to report
 	}
 	return out
+}
+
+// mayBeRestart returns Outcome.MayBeRestart for a part that no node advertises.
+func (r *Outcomes) mayBeRestart(id model.Part, previous Announcer) bool {
+	if previous.RestartTime == 0 || !r.reports.NodesInService[previous.Node] {
+		return false
+	}
+	if len(r.part(id).Service.Tentative) > 0 {
+		return false // the routes that routers keep are for other IPs
+	}
+	// Once a session is up again, it replaces the routes that the router has kept.
+	path := PathOf(r.paths[id], previous.Node)
+	return path != nil && len(path.Up) == 0
 }
 
 // announcingNode picks one of the nodes that announce a Service with BGP, to be named in its status. It keeps the

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/sorted"
@@ -21,6 +22,8 @@ type Sessions struct {
 	Unsent [2][]string
 	// Waiting are the Services whose routes the node holds back until kube-proxy serves them.
 	Waiting []model.ServiceKey
+	// RestartTimes has the restart time of each of Up that has negotiated graceful restart (RFC 4724).
+	RestartTimes map[string]time.Duration
 }
 
 // Path describes how one node advertises the routes of one Service to its routers.
@@ -36,6 +39,8 @@ type Path struct {
 	Reached [2]bool
 	// Waiting means that the node holds the routes back until kube-proxy serves the Service.
 	Waiting bool
+	// KeptFor says for each model.Family how long some router keeps the route while the speaker restarts.
+	KeptFor [2]time.Duration
 }
 
 // Announces reports whether the node has sent a route to a router.
@@ -48,7 +53,17 @@ func (p *Path) addPeer(name string, family model.Family, sessions Sessions) {
 	if slices.Contains(sessions.Up, name) && !slices.Contains(sessions.Unsent[family], name) {
 		p.Up = append(p.Up, name)
 		p.Reached[family] = true
+		p.KeptFor[family] = max(p.KeptFor[family], sessions.RestartTimes[name])
 	}
+}
+
+// restartTime returns how long all of the IPs stay reachable while the node's speaker restarts. ips must not be empty.
+func (p *Path) restartTime(ips []netip.Addr) time.Duration {
+	shortest := p.KeptFor[model.FamilyOf(ips[0])]
+	for _, ip := range ips[1:] {
+		shortest = min(shortest, p.KeptFor[model.FamilyOf(ip)])
+	}
+	return shortest
 }
 
 // PathOf finds the path of a node in one of the lists that Paths returns. It returns nil if there is none.

@@ -45,6 +45,7 @@ const (
 	NodeIPConflict    Code = "NodeIPConflict"
 	SharingEnabled    Code = "SharingEnabled"
 	CurrentNode       Code = "CurrentNode"
+	GracefulRestart   Code = "GracefulRestart"
 	LastNode          Code = "LastNode"
 )
 
@@ -329,6 +330,10 @@ func allocationReasons() []Info {
 		{
 			Code: CurrentNode, Subject: Record, Good: true,
 			Meaning: "The node announces the Service. With BGP, others may too.",
+		},
+		{
+			Code: GracefulRestart, Subject: Record, Good: true,
+			Meaning: "Routers keep the node's routes for this long while its speaker restarts.",
 		},
 		{
 			Code: LastNode, Subject: Record, Good: true,

@@ -168,11 +168,14 @@ func (e partExplanation) bgpAnnouncement() announcement {
 	}
 
 	nodes = slices.Compact(nodes)
-	switch len(nodes) {
-	case 0:
+	switch restarting := e.view.RestartingNode(e.part.ID); {
+	case len(nodes) == 0 && restarting != "":
+		a.code = reason.Announcing
+		a.summary = fmt.Sprintf("Routers keep the routes of node %q while its speaker restarts", restarting)
+	case len(nodes) == 0:
 		a.code = cmp.Or(a.code, reason.NoSession)
 		e.adviseOnInvalid(snapshot.KindBGPAdvertisement, snapshot.KindPeer, snapshot.KindBFDProfile)
-	case 1:
+	case len(nodes) == 1:
 		a.code = reason.Announcing
 		a.summary = fmt.Sprintf("Node %q advertises it to %s", nodes[0], render.Enumerate(peers, 3))
 	default:

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -84,6 +85,7 @@ func RecordOf(svc *corev1.Service) Record {
 		default:
 			r.addHost(prefix, Host{Node: model.NodeName(name), State: reason.Code(c.Reason)})
 			r.addAnnouncer(prefix, model.NodeName(name), reason.Code(c.Reason))
+			r.addRestartTime(prefix, name)
 		}
 	}
 	return r
@@ -108,7 +110,7 @@ func (r *Record) addAnnouncer(prefix string, node model.NodeName, state reason.C
 	if !isL2 && !isBGP {
 		return
 	}
-	update := func(a announce.Announcer) announce.Announcer {
+	r.updateAnnouncer(head, func(a announce.Announcer) announce.Announcer {
 		if isL2 {
 			a.LastOwner = node
 		}
@@ -120,7 +122,28 @@ func (r *Record) addAnnouncer(prefix string, node model.NodeName, state reason.C
 			a.Node = node
 		}
 		return a
+	})
+}
+
+// addRestartTime adds the duration that a condition type names, if its prefix ends with api.ConditionPrefixRestart.
+func (r *Record) addRestartTime(prefix, name string) {
+	head, isRestart := strings.CutSuffix(prefix, api.ConditionPrefixRestart)
+	if !isRestart {
+		return
 	}
+	restartTime, err := time.ParseDuration(name)
+	if err != nil {
+		return
+	}
+	r.updateAnnouncer(head, func(a announce.Announcer) announce.Announcer {
+		a.RestartTime = restartTime
+		return a
+	})
+}
+
+// updateAnnouncer updates the Announcer that the head of a condition type selects: that of one IP if the head is an IP
+// and a dot, and that of the whole Service if it is empty. Any other head selects none.
+func (r *Record) updateAnnouncer(head string, update func(announce.Announcer) announce.Announcer) {
 	if head == "" {
 		r.Announcer = update(r.Announcer)
 		return
@@ -134,7 +157,7 @@ func (r *Record) addAnnouncer(prefix string, node model.NodeName, state reason.C
 }
 
 // AnnouncerPrefix returns the prefix of the condition type that names the node which announces an IP, such as
-// "192.0.2.1.l2.heraldlb.io/". base is api.ConditionPrefixL2 or api.ConditionPrefixBGP. The zero Addr means all IPs.
+// "192.0.2.1.l2.heraldlb.io/". base is a prefix such as api.ConditionPrefixL2. The zero Addr means all IPs.
 func AnnouncerPrefix(base string, ip netip.Addr) string {
 	if !ip.IsValid() {
 		return base

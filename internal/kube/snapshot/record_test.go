@@ -4,6 +4,7 @@ package snapshot_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -40,6 +41,24 @@ func fromRecord(web *corev1.Service) model.Service {
 		Tentative:         s.Tentative,
 		SharingProperties: s.SharingProperties,
 		Owner:             s.Owner,
+	}
+}
+
+func TestRecordedRestartTime(t *testing.T) {
+	t.Parallel()
+	web := svc("web")
+	web.Status.Conditions = []metav1.Condition{
+		{Type: "restart.bgp.heraldlb.io/2m0s"},
+		{Type: "bgp.heraldlb.io/n1"},
+		{Type: "2001-db8--1.bgp.heraldlb.io/n2"},
+		{Type: "2001-db8--1.restart.bgp.heraldlb.io/30s"},
+	}
+	r := snapshot.RecordOf(web)
+	if got := r.Announcer; got.Node != "n1" || got.RestartTime != 2*time.Minute {
+		t.Errorf("the Service's announcer is %+v", got)
+	}
+	if got := r.AnnouncerOf(addrs("2001:db8::1")[0]); got.Node != "n2" || got.RestartTime != 30*time.Second {
+		t.Errorf("the IP's announcer is %+v", got)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -28,6 +29,8 @@ func Reports(objs Objects) announce.Reports {
 		Services: serviceReports(objs.L2Statuses),
 		Sessions: sessionReports(objs.BGPSessions),
 		NodesUp:  nodesUp(objs.Nodes),
+
+		NodesInService: nodesInService(objs.Nodes),
 	}
 }
 
@@ -37,6 +40,15 @@ func nodesUp(nodes []*corev1.Node) map[model.NodeName]bool {
 		up[model.NodeName(n.Name)] = !hasCondition(n, corev1.NodeReady, corev1.ConditionUnknown)
 	}
 	return up
+}
+
+func nodesInService(nodes []*corev1.Node) map[model.NodeName]bool {
+	inService := make(map[model.NodeName]bool, len(nodes))
+	for _, n := range nodes {
+		ready := hasCondition(n, corev1.NodeReady, corev1.ConditionTrue)
+		inService[model.NodeName(n.Name)] = ready && !n.Spec.Unschedulable
+	}
+	return inService
 }
 
 func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) map[model.NodeName]*announce.Speaker {
@@ -195,6 +207,12 @@ func addSession(s *announce.Sessions, session *v1alpha1.BGPSessionStatus) {
 	}
 	s.Up = sorted.Set(append(s.Up, session.Peer))
 	s.Waiting = addServices(s.Waiting, session.Waiting)
+	if restart := session.GracefulRestartTime; restart != nil {
+		if s.RestartTimes == nil {
+			s.RestartTimes = map[string]time.Duration{}
+		}
+		s.RestartTimes[session.Peer] = max(s.RestartTimes[session.Peer], restart.Duration)
+	}
 }
 
 // addServices adds Services that are given as "namespace/name" to a sorted set.

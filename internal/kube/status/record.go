@@ -93,6 +93,11 @@ func addAnnouncer(l2, bgp facts, ip netip.Addr, a announce.Announcer) {
 		why := reason.New(reason.CurrentNode, "node %q advertises a route", a.Node)
 		bgp[snapshot.AnnouncerPrefix(api.ConditionPrefixBGP, ip)+string(a.Node)] = why
 	}
+	if a.RestartTime > 0 {
+		why := reason.New(reason.GracefulRestart,
+			"routers keep the route for %s while the speaker restarts", a.RestartTime)
+		bgp[snapshot.AnnouncerPrefix(api.ConditionPrefixRestart, ip)+a.RestartTime.String()] = why
+	}
 }
 
 func ipState(r snapshot.Record, ip netip.Addr) reason.Reason {
