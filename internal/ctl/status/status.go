@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
+	corebgp "github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -362,6 +363,10 @@ func (s *Status) checkSessions(v *ctl.View) {
 		about := named(kindSession, session.Node+" to "+session.Peer)
 		if !session.Working() {
 			text := cmp.Or(session.Problem, "the session is "+render.OrDash(session.State))
+			if peer, _ := corebgp.SplitName(session.Peer); !usesPeer(v, session.Node, peer) {
+				s.warning(about, "", "%s. Nothing uses this BGPPeer: delete it, or use it in a BGPAdvertisement", text)
+				continue
+			}
 			f := about.with(reason.NoSession, text)
 			f.Fix = bgp.SessionFix(v, model.NodeName(session.Node))
 			s.Problems = append(s.Problems, f)
@@ -372,6 +377,13 @@ func (s *Status) checkSessions(v *ctl.View) {
 			s.warning(about, "", "%s", session.LastError)
 		}
 	}
+}
+
+// usesPeer reports whether a BGPAdvertisement uses a BGPPeer, or the node may do so for the control-plane VIP, which
+// needs no advertisement.
+func usesPeer(v *ctl.View, node, peer string) bool {
+	uses := func(ad model.BGPAdvertisement) bool { return len(ad.Peers) == 0 || slices.Contains(ad.Peers, peer) }
+	return slices.ContainsFunc(v.Snapshot.BGPAdvertisements, uses) || v.SpeakerState(node).ControlPlane != nil
 }
 
 // checkServices counts the Services, and says why for each one that clients cannot reach.

@@ -143,3 +143,22 @@ func TestStatusSummarizesFullPools(t *testing.T) {
 		t.Errorf("the data has %d pools, want all 61", len(s.Pools))
 	}
 }
+
+// The control-plane VIP is advertised to a BGPPeer without a BGPAdvertisement.
+func TestControlPlaneMayUsePeer(t *testing.T) {
+	t.Parallel()
+	const report = `---
+apiVersion: metallb.io/v1beta1
+kind: ConfigurationState
+metadata:
+  name: speaker-node1
+  namespace: metallb-system
+  labels: {metallb.io/component-type: speaker, metallb.io/node-name: node1}
+status: {controlPlane: {addresses: [192.0.2.99], apiServer: Ready}}
+`
+	unused := ctltest.ReadSection(t, "../cli/testdata/bgp-unused-peer.txtar", "cluster")
+	s := status.New(ctl.NewView(ctltest.Read(t, ctltest.ThreeNodes(t)+"---\n"+unused+report)))
+	if len(s.Problems) != 1 || !status.OfSessions(s.Problems[0]) {
+		t.Errorf("problems: %+v, want the session that is down", s.Problems)
+	}
+}
