@@ -383,8 +383,8 @@ func announcementReasons() []Info {
 		},
 		{
 			Code: NoSession, Subject: Announced,
-			Meaning: "No eligible node has an established BGP session.",
-			Fix:     "Run heraldctl bgp sessions to see the errors.",
+			Meaning: "No eligible node has an established BGP session that carries the IP's family.",
+			Fix:     "Run heraldctl bgp explain NAMESPACE/NAME to see what each session lacks.",
 		},
 		{
 			Code: ProxyNotReady, Subject: Announced,
