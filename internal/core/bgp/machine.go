@@ -44,7 +44,6 @@ type Machine struct {
 	sent  Open // this node's OPEN, once it has been queued
 	peer  Open // the router's OPEN, once it has been accepted
 
-	proposedHold    time.Duration // the hold time in this node's OPEN
 	hold            time.Duration // the negotiated hold time; 0 disables the hold timer and KEEPALIVEs
 	receivedAt      time.Time     // when the hold timer was last restarted
 	keepaliveSentAt time.Time
@@ -109,7 +108,6 @@ func (m *Machine) sendOpen() {
 	}
 	m.sent = open
 	m.queue = append(m.queue, open)
-	m.proposedHold = open.Hold
 	m.openDueAt = time.Time{}
 }
 
@@ -317,7 +315,7 @@ func (m *Machine) receiveOpen(o Open, now time.Time) {
 	if !m.openDueAt.IsZero() {
 		m.sendOpen()
 	}
-	m.hold = negotiateHold(m.proposedHold, o.Hold)
+	m.hold = negotiateHold(m.sent.Hold, o.Hold)
 	m.state = OpenConfirm
 	m.receivedAt = now
 	m.sendKeepalive(now)
