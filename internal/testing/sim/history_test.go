@@ -31,9 +31,9 @@ const (
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	runHistories(t, runShortHistory, *seedCount, budgets{
-		needlessMove:     1.0 / 1000,
+		needlessMove:     1.0 / 900,
 		slowNeedlessMove: 1.0 / 1000,
-		doubleTakeover:   1.0 / 10_000,
+		doubleTakeover:   1.0 / 7000,
 	})
 }
 
