@@ -55,7 +55,9 @@ func (d *reference) podsCompatible(s *referenceService, a netip.Addr, fresh bool
 	})
 	objects := func(o *referenceService) bool { return !o.DifferentPods }
 	othersConsent := !slices.ContainsFunc(users, objects)
-	if othersConsent && s.DifferentPods {
+	older := func(o *referenceService) bool { return slices.Index(d.svcs, o) < slices.Index(d.svcs, s) }
+	oldestStays := !fresh && !slices.ContainsFunc(users, older)
+	if othersConsent && (s.DifferentPods || oldestStays) {
 		return true
 	}
 	otherSelector := func(o *referenceService) bool { return !equalLocalSelectors(s.Service, o.Service) }

@@ -60,6 +60,9 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 	}
 	inOtherNamespace := func(user *service) bool { return user.ns != svc.ns }
 	switch {
+	case !s.podsCompatible(svc, m) && s.mayShareOnRequest(svc):
+		return sharingRefused(s.oldest, "shares it with a Local Service in another namespace only if that requests it "+
+			"and is not older: request the IP with metallb.io/loadBalancerIPs, or recreate the newer Service")
 	case !s.podsCompatible(svc, m):
 		return sharingRefused(s.oldest, "shares it, but with externalTrafficPolicy Local both need the same Pods: "+
 			"the same namespace and the same selector, unless all set heraldlb.io/allow-different-pods to \"true\"")
@@ -77,27 +80,41 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 
 // podsCompatible reports whether the Pods of svc allow it to share the slot. With externalTrafficPolicy Local, only
 // nodes that run a Service's Pods can announce its IP. So if any of the Services uses that policy, all must select the
-// same Pods, or consent to different ones. A node's own IP is exempt, because it never moves.
+// same Pods, or consent to different ones. The oldest Service ranks highest in any case, so it can stay without
+// consenting. A node's own IP is exempt, because it never moves.
 func (s *slot) podsCompatible(svc *service, m membership) bool {
 	anyLocal := s.local || svc.spec.Local
 	samePods := !s.mixedPods && svc.spec.SamePods(s.users[0].spec)
-	allConsent := !s.needsSamePods && svc.spec.DifferentPods
-	return s.nodeIP || !anyLocal || samePods || allConsent || s.sharesAcrossNamespaces(svc, m)
+	oldestStays := m == staying && svc.age < s.oldest.age
+	consented := !s.needsSamePods && (svc.spec.DifferentPods || oldestStays)
+	return s.nodeIP || !anyLocal || samePods || consented || s.sharesAcrossNamespaces(svc, m)
 }
 
 // sharesAcrossNamespaces reports whether svc may share the slot because all are Local and have equal selectors. MetalLB
 // allows that even across namespaces, where the Pods differ. The oldest Service then determines the node.
 //
-// A Service joins only on request, because it may well be unreachable. It must not change the node of the others: it
-// would if it were the oldest, or if it ended their unanimous consent to different Pods.
+// A Service joins only on request, or when it is restored from a backup, because it may well be unreachable. It must
+// not change the node of the others, as it would if it were the oldest.
 func (s *slot) sharesAcrossNamespaces(svc *service, m membership) bool {
-	if s.mixedSelectors || !equalLocalSelectors(svc, s.users[0]) {
-		return false
+	if m == staying {
+		return s.hasEqualSelectors(svc)
 	}
 	requested := s.ip.IsValid() && svc.request.ips[s.family()] == s.ip
+	restored := slices.Contains(svc.spec.RestoredIPs, s.ip)
 	isOldest := svc.spec.Created.Before(s.oldest.spec.Created)
+	return s.mayShareOnRequest(svc) && (requested || restored) && !isOldest
+}
+
+// mayShareOnRequest reports whether svc has the same selector as the slot's users, and would not end their unanimous
+// consent to different Pods, which could change their node.
+func (s *slot) mayShareOnRequest(svc *service) bool {
 	endsConsent := s.mixedPods && !s.needsSamePods
-	return m == staying || (requested && !isOldest && !endsConsent)
+	return s.hasEqualSelectors(svc) && !endsConsent
+}
+
+// hasEqualSelectors reports whether svc and the slot's users are all Local, and have equal selectors.
+func (s *slot) hasEqualSelectors(svc *service) bool {
+	return !s.mixedSelectors && equalLocalSelectors(svc, s.users[0])
 }
 
 func equalLocalSelectors(a, b *service) bool {
