@@ -104,7 +104,7 @@ func (r *Result) addTerminating(svc *model.Service, node *model.Node) {
 				Advertisement: ad,
 				Endpoints:     svc.Endpoints[i].Terminating,
 				HealthPort:    svc.HealthPort,
-				Missing:       r.missingAt(ip, node.Name),
+				Missing:       r.missingAt(ip, node.Name) &^ MissingOldest, // its terminating Pods still serve
 			})
 		}
 	}
@@ -135,21 +135,23 @@ func (r *Result) Successors(vip netip.Addr) (nodes []*model.Node) {
 	return nodes
 }
 
-// sharersServe reports whether the node can serve the Service that determines the nodes of an IP. Routers send the
+// sharersServe reports whether the node can serve a Service that determines the nodes of an IP. Routers send the
 // traffic of all Services that share it to the same nodes.
 func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
+	if shared := r.shared[ip]; shared != nil && shared.allAdvertise {
+		return shared.placement.firstServed(node) != nil
+	}
 	svc := r.placingAt(ip)
 	return svc == nil || servesOn(svc, node)
 }
 
-// placingAt returns the Service whose endpoints determine which nodes can announce an IP, or nil if the IP is not tied
-// to particular nodes. See placingService.
+// placingAt returns the Service whose endpoints determine the best nodes for an IP, or nil if the IP is not tied to
+// particular nodes.
 func (r *Result) placingAt(ip netip.Addr) *model.Service {
 	if shared := r.shared[ip]; shared != nil {
-		return shared.placing
+		return shared.placement.local()
 	}
-	svc, _ := r.placingService(r.users[ip])
-	return svc
+	return r.place(r.users[ip]).local()
 }
 
 // bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. If node is nil, node

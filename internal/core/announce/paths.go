@@ -120,7 +120,7 @@ func withWaiting(paths []Path, nodes []model.NodeName) []Path {
 }
 
 // pathsCacheKey returns a key that Services share only if their paths are equal. It is empty if the paths depend on the
-// endpoints of the Service, or of one that shares its IP (placingService), and so cannot be shared.
+// endpoints of the Service, or of one that shares its IP (placingAt), and so cannot be shared.
 func (r *Result) pathsCacheKey(svc *model.Service) string {
 	if svc.Local || !serves(svc) {
 		return ""

@@ -10,34 +10,113 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Services with different Pods may share an IP, even with externalTrafficPolicy Local (decision 0051). The oldest one
-// alone determines the nodes that can announce it; see placingService. If all of them consent, the newer ones rank
-// these nodes. They remove none, so the oldest Service keeps its backups, and fails over without the API server.
+// Services with different Pods may share an IP, even with externalTrafficPolicy Local (decision 0051). Normally, the
+// oldest one alone determines the nodes that can announce it. If all of them consent, the nodes of each one can, and
+// they are ranked. So none of the Services loses a backup, and all fail over without the API server.
 
 const (
-	// maxRanking is how many Services rank the nodes of one IP. Each has a bit in a Missing.
-	maxRanking = 8
+	// maxPlacement is how many Services can determine the nodes of one IP. Each has a bit in a Missing.
+	maxPlacement = 8
 	// sharerWeight separates the two parts of a Candidate's Score. It exceeds any realistic sum of preferences.
 	sharerWeight = 1 << 16
 )
 
-// Missing has a bit for each of the Services that rank the nodes of a shared IP, which is set if a node lacks its Pods.
-// Older Services have higher bits, and the node with the lowest value is preferred. So no number of newer Services can
-// draw an IP away from an older one.
+// A placement lists the Services that determine the nodes of an IP, oldest first. A node can announce the IP if it
+// serves any of them. It is empty if no Service has a serving endpoint.
+type placement []*part
+
+// Missing has a bit for each Service of a placement, which is set if a node lacks its Pods. Older Services have higher
+// bits, and the node with the lowest value is preferred. So no number of newer Services can draw an IP away from an
+// older one.
 type Missing uint8
 
-// podsCompatible reports whether Services may share an IP wherever their Pods are: all consent, or all are Local and
-// have equal selectors. The controller then evicts none of them because of its Pods.
+// MissingOldest is the bit of the oldest Service. A node that lacks its Pods is a last resort. It is the highest bit
+// however few Services there are, which gives such a node the longest AS path.
+const MissingOldest Missing = 1 << (maxPlacement - 1)
+
+// isRanked reports whether some of the nodes may be better than others.
+func (p placement) isRanked() bool { return len(p) > 1 }
+
+// local returns the oldest Service if its externalTrafficPolicy is Local, and otherwise nil.
+func (p placement) local() *model.Service {
+	if len(p) == 0 || !p[0].Local {
+		return nil
+	}
+	return p[0].Service
+}
+
+// firstServed returns the oldest Service that a node serves, or nil if the node cannot announce the IP.
+func (p placement) firstServed(node model.NodeName) *part {
+	for _, svc := range p {
+		if servesOn(svc.Service, node) {
+			return svc
+		}
+	}
+	return nil
+}
+
+// missingOn returns which of the Services have no serving endpoint on a node. It is 0 unless the nodes are ranked.
+func (p placement) missingOn(node model.NodeName) (missing Missing) {
+	if !p.isRanked() {
+		return 0
+	}
+	for _, svc := range p[1:] {
+		missing <<= 1
+		if !servesOn(svc.Service, node) {
+			missing |= 1
+		}
+	}
+	if !servesOn(p[0].Service, node) {
+		missing |= MissingOldest
+	}
+	return missing
+}
+
+// place returns the placement for the parts that share an IP. They must be in placingOrder.
+func (r *Result) place(sharers []int) placement {
+	if p := r.placeByConsent(sharers); p.isRanked() {
+		return p
+	}
+	if only := r.placingPart(sharers); only != nil {
+		return placement{only}
+	}
+	return nil
+}
+
+// placeByConsent returns the placement of Services that all allow different Pods, and nil for others. A Service that is
+// about to lose the IP has no say. A node's own IP cannot move, so it needs no ranking.
+func (r *Result) placeByConsent(sharers []int) (p placement) {
+	if len(sharers) < 2 || r.IsNodeIP(r.parts[sharers[0]].Assigned[0]) {
+		return nil
+	}
+	mayEvict := !r.podsCompatible(sharers)
+	hasCluster := false // one Service with that policy admits all nodes, so further ones make no difference
+	for _, i := range sharers {
+		svc := &r.parts[i]
+		switch {
+		case svc.changed && mayEvict:
+		case !svc.DifferentPods:
+			return nil
+		case serves(svc.Service) && (svc.Local || !hasCluster) && len(p) < maxPlacement:
+			p = append(p, svc)
+			hasCluster = hasCluster || !svc.Local
+		}
+	}
+	return p
+}
+
+// podsCompatible reports whether Services may keep sharing an IP wherever their Pods are: all but the oldest consent,
+// or all are Local and have equal selectors. The controller then evicts none of them because of its Pods.
 func (r *Result) podsCompatible(sharers []int) bool {
-	first := &r.parts[sharers[0]]
-	allConsent := true
-	equalSelectors := first.BackendKey != ""
+	oldest := &r.parts[slices.Min(sharers)]
+	newerConsent := true
+	equalSelectors := oldest.BackendKey != ""
 	for _, i := range sharers {
 		p := &r.parts[i]
-		allConsent = allConsent && p.DifferentPods
-		equalSelectors = equalSelectors && p.Local && p.BackendKey == first.BackendKey
+		newerConsent = newerConsent && (p.DifferentPods || p == oldest)
+		equalSelectors = equalSelectors && p.Local && p.BackendKey == oldest.BackendKey
 	}
-	return allConsent || equalSelectors
+	return newerConsent || equalSelectors
 }
 
 // placingOrder returns the sharers in the order in which their Pods count. A changed Service keeps its place while the
@@ -49,52 +128,48 @@ func (r *Result) placingOrder(sharers []int) []int {
 	return r.unchangedFirst(sharers)
 }
 
-// rankingServices returns the Services that rank the nodes of a shared IP, oldest first. placing, which may be nil, is
-// the Service that all these nodes serve. sharers must be in placingOrder.
-func (r *Result) rankingServices(sharers []int, placing *model.Service) (ranking []*model.Service) {
-	mayEvict := !r.podsCompatible(sharers)
-	for _, i := range sharers {
-		p := &r.parts[i]
-		leaving := p.changed && mayEvict
-		if !p.DifferentPods && !leaving {
-			return nil
-		}
-		if p.DifferentPods && p.Local && p.Service != placing && serves(p.Service) && len(ranking) < maxRanking {
-			ranking = append(ranking, p.Service)
-		}
-	}
-	return ranking
-}
-
-// missingOn returns which of the ranking Services have no serving endpoint on a node.
-func missingOn(ranking []*model.Service, node model.NodeName) (missing Missing) {
-	for _, svc := range ranking {
-		missing <<= 1
-		if !servesOn(svc, node) {
-			missing |= 1
-		}
-	}
-	return missing
-}
-
-// rankCandidates raises the scores of a group's candidates for the Services that they serve. That outweighs any
-// preferredNodeSelectors.
-func (r *Result) rankCandidates(g *Group, ranking []*model.Service) {
-	if len(ranking) == 0 {
+// setCandidates fills in the fields of a group that follow from its placement. selected are the nodes that its
+// advertisements select.
+func (r *Result) setCandidates(g *Group, p placement, selected []Candidate) {
+	if len(p) == 0 {
 		return
 	}
-	g.Candidates = slices.Clone(g.Candidates)
-	for i := range g.Candidates {
-		c := &g.Candidates[i]
-		served := ^missingOn(ranking, c.Node)
-		c.Score += int(served) * sharerWeight
-	}
-	// Like the Pods of the oldest Service, a terminating Pod keeps the VIP for as long as it accepts connections.
-	_, isCandidate := g.Candidate(r.Self)
-	for _, svc := range ranking {
-		if isCandidate && !servesOn(svc, r.Self) {
-			g.TerminatingPorts = append(g.TerminatingPorts, svc.TerminatingPorts[r.Self]...)
+	g.Candidates = selected
+	if oldest := p.local(); oldest != nil {
+		g.Local = true
+		g.HealthPort = oldest.HealthPort
+		g.Candidates, g.Terminating = splitByEndpoints(selected, oldest.Endpoints)
+		if _, ok := findCandidate(g.Terminating, r.Self); ok {
+			g.TerminatingPorts = oldest.TerminatingPorts[r.Self]
 		}
+	}
+	if p.isRanked() {
+		r.rankCandidates(g, p, selected)
+	}
+}
+
+// rankCandidates makes the nodes of all Services of a placement candidates, and raises their scores for the Services
+// that they serve. That outweighs any preferredNodeSelectors.
+func (r *Result) rankCandidates(g *Group, p placement, selected []Candidate) {
+	g.Candidates = nil
+	for _, c := range selected {
+		if p.firstServed(c.Node) != nil {
+			served := ^p.missingOn(c.Node)
+			c.Score += int(served) * sharerWeight
+			g.Candidates = append(g.Candidates, c)
+		}
+	}
+	g.Terminating = slices.DeleteFunc(g.Terminating, func(c Candidate) bool { return p.firstServed(c.Node) != nil })
+	if !servesOn(p[0].Service, g.Move.To) {
+		g.Move = model.Move{} // a request outranks any score, and would keep the VIP away from the oldest Service
+	}
+	if _, isCandidate := g.Candidate(r.Self); !isCandidate {
+		return
+	}
+	g.HealthPort = p.firstServed(r.Self).HealthPort
+	// The oldest Service that the node does not serve decides its rank. So that one's terminating Pod keeps the VIP.
+	if i := slices.IndexFunc(p, func(svc *part) bool { return !servesOn(svc.Service, r.Self) }); i >= 0 {
+		g.TerminatingPorts = p[i].TerminatingPorts[r.Self]
 	}
 }
 
@@ -113,7 +188,7 @@ func (r *Outcomes) routedElsewhere(svc *model.Service) reason.Reason {
 		return reason.Reason{}
 	}
 	for _, ip := range svc.Assigned {
-		for _, node := range r.preferredNextHops(ip) {
+		for _, node := range r.PreferredNextHops(ip, r.paths, r.hasLiveSpeaker) {
 			if !servesOn(svc, node) {
 				return noCommonNode(node, "advertises", ip)
 			}
@@ -122,26 +197,34 @@ func (r *Outcomes) routedElsewhere(svc *model.Service) reason.Reason {
 	return reason.Reason{}
 }
 
-// preferredNextHops returns the nodes that advertise a shared IP, and serve the most of its Services.
-func (r *Outcomes) preferredNextHops(ip netip.Addr) (nodes []model.NodeName) {
+// PreferredNextHops returns the usable nodes that advertise a shared IP, and serve the most of its Services. paths is
+// the result of Paths. It returns nil if the IP is not shared.
+func (r *Result) PreferredNextHops(
+	ip netip.Addr, paths map[model.Part][]Path, usable func(model.NodeName) bool,
+) (nodes []model.NodeName) {
 	shared := r.shared[ip]
-	if shared == nil || shared.first == nil {
+	if shared == nil {
 		return nil
 	}
 	var best Missing
-	for _, p := range r.paths[shared.first.id()] {
-		if !p.Announces() || !r.hasLiveSpeaker(p.Node) {
-			continue
+	for _, svc := range shared.placement {
+		for _, p := range paths[svc.id()] {
+			if !p.Announces() || !usable(p.Node) {
+				continue
+			}
+			switch missing := shared.placement.missingOn(p.Node); {
+			case nodes == nil || missing < best:
+				nodes = []model.NodeName{p.Node}
+				best = missing
+			case missing == best:
+				nodes = append(nodes, p.Node)
+			}
 		}
-		switch missing := missingOn(shared.ranking, p.Node); {
-		case nodes == nil || missing < best:
-			nodes = []model.NodeName{p.Node}
-			best = missing
-		case missing == best:
-			nodes = append(nodes, p.Node)
+		if nodes != nil {
+			return nodes // they outrank all nodes that serve only newer Services
 		}
 	}
-	return nodes
+	return nil
 }
 
 // noCommonNode explains that a node attracts the traffic for a shared IP, but cannot serve one of the Services.
@@ -153,28 +236,54 @@ func noCommonNode(node model.NodeName, verb string, ip netip.Addr) reason.Reason
 
 // sharedIP is the plan for an IP that several Services use.
 type sharedIP struct {
-	// placing is the result of placingService, and ranking that of rankingServices.
-	placing *model.Service
-	ranking []*model.Service
-	// first is the first part that has endpoints, or nil. Every node that advertises the IP serves it.
+	placement placement
+	// allAdvertise means that all nodes of the placement advertise the IP with BGP. Otherwise, only those of the oldest
+	// Service do.
+	allAdvertise bool
+	// first is the first part that has endpoints, or nil.
 	first *part
 }
 
 // newSharedIP plans an IP for the parts that use it, which must be in placingOrder.
-func (r *Result) newSharedIP(sharers []int) *sharedIP {
-	shared := &sharedIP{}
-	shared.placing, _ = r.placingService(sharers)
-	shared.ranking = r.rankingServices(sharers, shared.placing)
+func (r *Result) newSharedIP(ip netip.Addr, sharers []int) *sharedIP {
+	shared := &sharedIP{placement: r.place(sharers)}
+	shared.allAdvertise = shared.placement.isRanked() && r.routersFollowRanking(ip)
 	if n := slices.IndexFunc(sharers, func(i int) bool { return serves(r.parts[i].Service) }); n >= 0 {
 		shared.first = &r.parts[sharers[n]]
 	}
 	return shared
 }
 
+// routersFollowRanking reports whether a longer AS path and a higher MED decide between the routes to an IP. They do
+// not if it is part of an aggregate, or if its advertisements differ in an attribute that routers compare.
+func (r *Result) routersFollowRanking(ip netip.Addr) bool {
+	ads := r.bgpAdsFor(ip, nil)
+	for _, i := range ads {
+		ad := &r.snapshot.BGPAdvertisements[i]
+		first := &r.snapshot.BGPAdvertisements[ads[0]]
+		sameAttributes := ad.LocalPref == first.LocalPref && ad.Prepend == first.Prepend && ad.MED == first.MED
+		if !sameAttributes || !ad.Aggregate(ip).IsSingleIP() {
+			return false
+		}
+	}
+	return true
+}
+
 // missingAt returns Announcement.Missing for an IP on a node.
 func (r *Result) missingAt(ip netip.Addr, node model.NodeName) Missing {
 	if shared := r.shared[ip]; shared != nil {
-		return missingOn(shared.ranking, node)
+		return shared.placement.missingOn(node)
 	}
 	return 0
+}
+
+// LastResortVIPs returns the shared VIPs for which Self lacks the Pods of the oldest Service, but may have others.
+func (r *Result) LastResortVIPs() map[netip.Addr]bool {
+	vips := map[netip.Addr]bool{}
+	for ip := range r.shared { // in any order
+		if r.missingAt(ip, r.Self)&MissingOldest != 0 {
+			vips[ip] = true
+		}
+	}
+	return vips
 }

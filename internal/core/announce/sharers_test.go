@@ -37,6 +37,7 @@ func TestSharersWithBGP(t *testing.T) {
 		{"a common node", "local consents eps=n1,n2", "local consents eps=n2,n3", all, reason.Announcing},
 		{"it has no session", "local consents eps=n1,n2", "local consents eps=n2", "n1", reason.NoCommonNode},
 		{"no common node", "local consents eps=n1,n2", "local consents eps=n3", all, reason.NoCommonNode},
+		{"the oldest has one Pod", "local consents eps=n2", "local consents eps=n1,n2,n3", all, reason.Announcing},
 		{"no consent", "local eps=n1,n2", "local consents eps=n2", all, reason.NoCommonNode},
 		{"no consent, and Pods on each node", "local eps=n1,n2", "local eps=n1,n2", all, reason.Announcing},
 		{"Cluster and Local", "consents eps=n1", "local consents eps=n3", all, reason.Announcing},
@@ -46,6 +47,7 @@ func TestSharersWithBGP(t *testing.T) {
 			t.Parallel()
 			s := sharers(t, tt.web, tt.mail)
 			byBGP(s)
+			s.BGPAdvertisements = []model.BGPAdvertisement{hostRoutes("bgp")}
 			reports := announce.Reports{
 				Speakers: speakers("n1:", "n2:", "n3:"),
 				Sessions: map[model.NodeName]announce.Sessions{},
@@ -86,12 +88,66 @@ func TestTerminatingPodOfNewerSharer(t *testing.T) {
 		{"it keeps the VIP", "local consents eps=n1,n2", "local consents eps=n1~,n2", ports},
 		{"beside a ready Pod", "local consents eps=n1,n2", "local consents eps=n1,n1~,n2", nil},
 		{"without consent", "local eps=n1,n2", "local consents eps=n1~,n2", nil},
+		{"not away from the oldest", "local consents eps=n2", "local consents eps=n1~,n2", nil},
 		{"not against the oldest", "local consents eps=n1~,n2", "local consents eps=n1~,n2", nil},
 	} {
 		s := sharers(t, tt.web, tt.mail)
 		s.Services[1].TerminatingPorts = map[model.NodeName][]netip.AddrPort{"n1": ports}
 		if got := announce.Plan(s, "n1").Groups[0].TerminatingPorts; !slices.Equal(got, tt.want) {
 			t.Errorf("%s: the owner probes %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// hostRoutes returns an advertisement of all pools.
+func hostRoutes(name string) model.BGPAdvertisement {
+	return model.BGPAdvertisement{Name: name, Scope: model.Scope{AllPools: true}, AggregationLength: 32}
+}
+
+// A node without the Pods of the oldest Service advertises the IP only if routers will prefer the others.
+func TestLastResortRoutes(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, oldest string
+		edit         func(*model.BGPAdvertisement)
+		advertises   bool
+	}{
+		{"host routes", "local consents eps=n1", func(*model.BGPAdvertisement) {}, true},
+		{"no consent", "local eps=n1", func(*model.BGPAdvertisement) {}, false},
+		{"an aggregate", "local consents eps=n1", func(ad *model.BGPAdvertisement) { ad.AggregationLength = 29 }, false},
+		{"another localPref", "local consents eps=n1", func(ad *model.BGPAdvertisement) { ad.LocalPref = 200 }, false},
+		{"another AS path", "local consents eps=n1", func(ad *model.BGPAdvertisement) { ad.Prepend = 9 }, false},
+		{"another MED", "local consents eps=n1", func(ad *model.BGPAdvertisement) { ad.MED = 500 }, false},
+	} {
+		s := sharers(t, tt.oldest, "local consents eps=n1,n2")
+		byBGP(s)
+		s.BGPAdvertisements = []model.BGPAdvertisement{hostRoutes("a"), hostRoutes("b")}
+		tt.edit(&s.BGPAdvertisements[1])
+		routes := announce.Plan(s, "n2").BGP
+		if advertises := len(routes) > 0; advertises != tt.advertises {
+			t.Errorf("%s: n2 advertises %+v", tt.name, routes)
+		}
+		for _, a := range routes {
+			if a.Missing != announce.MissingOldest {
+				t.Errorf("%s: n2 advertises %+v, want a last resort", tt.name, a)
+			}
+		}
+		if len(announce.Plan(s, "n1").BGP) == 0 || len(announce.Plan(s, "n3").BGP) > 0 {
+			t.Errorf("%s: n1 must advertise the IP, and n3 must not", tt.name)
+		}
+	}
+}
+
+// The readiness gate waits for the oldest Service that a node serves.
+func TestHealthPortOfSharers(t *testing.T) {
+	t.Parallel()
+	s := sharers(t, "local consents eps=n1", "local consents eps=n1,n2")
+	s.Services[0].HealthPort = 30001
+	s.Services[1].HealthPort = 30002
+	for node, want := range map[model.NodeName]uint16{"n1": 30001, "n2": 30002} {
+		plan := announce.Plan(s, node)
+		if got := plan.LocalVIPs()[s.Services[0].Assigned[0]]; got != want {
+			t.Errorf("%s waits for port %d, want %d", node, got, want)
 		}
 	}
 }

@@ -220,7 +220,7 @@ func (p *planner) routesFor(s *Session) []Route {
 	sources := make(map[netip.Prefix][]announce.Announcement, len(p.announcements))
 	for _, a := range p.announcements {
 		if p.advertises(s, a) {
-			prefix := aggregate(a.Address, p.advertisement(a))
+			prefix := p.advertisement(a).Aggregate(a.Address)
 			sources[prefix] = append(sources[prefix], a)
 		}
 	}
@@ -234,12 +234,15 @@ func (p *planner) routesFor(s *Session) []Route {
 	for _, prefix := range slices.SortedFunc(maps.Keys(sources), netip.Prefix.Compare) {
 		route := Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], shuttingDown)}
 		if prefix.IsSingleIP() && len(sources[prefix]) > 0 { // one IP must not steer the others of an aggregate
-			route.depreference(sources[prefix][0].Missing)
+			route.depreference(slices.MinFunc(sources[prefix], compareMissing).Missing)
 		}
 		routes = append(routes, route)
 	}
 	return routes
 }
+
+// compareMissing orders the announcements of one IP. They differ while a route for terminating Pods is kept.
+func compareMissing(a, b announce.Announcement) int { return cmp.Compare(a.Missing, b.Missing) }
 
 // depreference makes routers prefer the nodes that serve more of the Services on a shared IP. The MED gives the exact
 // order, but is compared only within one AS (RFC 4271, section 9.1.2.2). The AS path works between them too, and is
@@ -261,19 +264,6 @@ func (p *planner) controlPlanePrefixes(s *Session) []netip.Prefix {
 		}
 	}
 	return prefixes
-}
-
-// aggregate returns the prefix that an advertisement announces for an IP. It is a host route if the IP's pool range is
-// too small for the aggregation length, as 192.0.2.0/28 is for /24 (ad.Unaggregated).
-func aggregate(ip netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
-	if slices.ContainsFunc(ad.Unaggregated, func(r model.Range) bool { return r.Contains(ip) }) {
-		return netip.PrefixFrom(ip, ip.BitLen())
-	}
-	length := ad.AggregationLengthV6
-	if ip.Is4() {
-		length = ad.AggregationLength
-	}
-	return netip.PrefixFrom(ip, length).Masked()
 }
 
 // attributes merges the path attributes of all announcements for one prefix.

@@ -417,12 +417,18 @@ func TestSharedIPDepreferences(t *testing.T) {
 		{"all are here", []model.NodeName{"n1", "n1"}, func(*model.Snapshot) {}, host},
 		{"the newest is missing", []model.NodeName{"n1", "n2"}, func(*model.Snapshot) {}, host + " prepend=1 med=1"},
 		{"an older one is missing", []model.NodeName{"n2", "n1"}, func(*model.Snapshot) {}, host + " prepend=2 med=2"},
+		{
+			"the oldest is missing",
+			[]model.NodeName{"n1"},
+			func(s *model.Snapshot) { s.Services[0].Endpoints[0].Node = "n2" },
+			host + " prepend=8 med=128",
+		},
 		{"no consent", []model.NodeName{"n2"}, func(s *model.Snapshot) { s.Services[0].DifferentPods = false }, host},
 		{
 			"the bounds",
 			slices.Repeat([]model.NodeName{"n2"}, 300),
 			func(s *model.Snapshot) { s.BGPAdvertisements[0].MED = 4294967290 },
-			host + " prepend=8 med=4294967295",
+			host + " prepend=7 med=4294967295",
 		},
 		{
 			"an aggregate",

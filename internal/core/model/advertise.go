@@ -4,6 +4,7 @@ package model
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -56,6 +57,19 @@ type BGPAdvertisement struct {
 	WeightByEndpoints bool
 	// Unaggregated are ranges that are too small for the aggregation length. Their IPs get host routes.
 	Unaggregated []Range `json:",omitempty"`
+}
+
+// Aggregate returns the prefix that the advertisement announces for an IP. It is a host route if the IP's pool range is
+// too small for the aggregation length, as 192.0.2.0/28 is for /24 (Unaggregated).
+func (ad *BGPAdvertisement) Aggregate(ip netip.Addr) netip.Prefix {
+	if slices.ContainsFunc(ad.Unaggregated, func(r Range) bool { return r.Contains(ip) }) {
+		return netip.PrefixFrom(ip, ip.BitLen())
+	}
+	length := ad.AggregationLengthV6
+	if ip.Is4() {
+		length = ad.AggregationLength
+	}
+	return netip.PrefixFrom(ip, length).Masked()
 }
 
 // LargeCommunity is a BGP large community (RFC 8092).
