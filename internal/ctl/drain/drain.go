@@ -119,7 +119,7 @@ func checkSuccessors(node model.NodeName, switchovers []switchover) error {
 		node, render.Enumerate(orphans, maxNamedServices), orphans[0], api.AnnotationDrain)
 }
 
-// l2Switchovers returns a switchover for the oldest Service of each VIP group (IPs that move together) that the node
+// l2Switchovers returns a switchover for each Service of each VIP group (IPs that move together) that the node
 // owns. It omits groups that have only the node's own IPs.
 func (d Drain) l2Switchovers() (out []switchover) {
 	for i := range d.view.Announce.Groups {
@@ -130,13 +130,21 @@ func (d Drain) l2Switchovers() (out []switchover) {
 		}
 		// The speakers choose one of these, so each of them must be able to forward the connections.
 		successors := ctl.MostPreferred(g, func(c announce.Candidate) bool { return d.canTakeOver(g, c) })
-		out = append(out, switchover{
-			service:   g.Services[0],
-			orphaned:  len(successors) == 0,
-			whyBreaks: ctl.FirstReason(successors, d.view.WhyNodeCannotHandOff),
-		})
+		whyBreaks := ctl.FirstReason(successors, d.view.WhyNodeCannotHandOff)
+		for _, key := range g.Services {
+			svc, _ := d.view.Service(key)
+			orphaned := len(successors) == 0 || d.cutsOff(svc, successors)
+			out = append(out, switchover{service: key, orphaned: orphaned, whyBreaks: whyBreaks})
+		}
 	}
 	return out
+}
+
+// cutsOff reports whether a Service that the node serves would lose its traffic to a successor without its Pods. That
+// happens if the successor is chosen for another Service on the same IP.
+func (d Drain) cutsOff(svc *model.Service, successors []model.NodeName) bool {
+	lacksPods := func(node model.NodeName) bool { return svc.EndpointsOn(node) == 0 }
+	return svc.Local && !lacksPods(d.node) && slices.ContainsFunc(successors, lacksPods)
 }
 
 // canTakeOver reports whether the VIPs of a group would stay reachable if they moved to a candidate. That takes another
@@ -162,7 +170,7 @@ func (d Drain) bgpSwitchovers() (out []switchover) {
 			if own == nil || !own.Announces() || !d.needsSuccessor(p.Assigned) {
 				continue
 			}
-			s := switchover{service: p.Key, orphaned: isOnlyPath(own, paths)}
+			s := switchover{service: p.Key, orphaned: isOnlyPath(own, paths) || d.isRoutedElsewhere(p.Service)}
 			if ctl.HasTCPPort(p.Service) {
 				s.whyBreaks = d.view.WhyECMPGroupCannotHandOff(ctl.Announcers(paths))
 			}
@@ -170,6 +178,18 @@ func (d Drain) bgpSwitchovers() (out []switchover) {
 		}
 	}
 	return out
+}
+
+// isRoutedElsewhere reports whether routers would send the traffic for a shared IP to a node without a Service's Pods,
+// only because the node is drained.
+func (d Drain) isRoutedElsewhere(svc *model.Service) bool {
+	anyNode := func(model.NodeName) bool { return true }
+	otherNode := func(node model.NodeName) bool { return node != d.node }
+	return slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool {
+		now := d.view.Announce.PreferredNextHops(ip, d.view.BGPPaths, anyNode)
+		afterward := d.view.Announce.PreferredNextHops(ip, d.view.BGPPaths, otherNode)
+		return !d.cutsOff(svc, now) && d.cutsOff(svc, afterward)
+	})
 }
 
 // isOnlyPath reports whether a path announces an IP family of a Service that none of its other paths announces. A path
