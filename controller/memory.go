@@ -30,8 +30,8 @@ type store interface {
 	SetRemembered([]journal.Memo)
 }
 
-// memory remembers former IPs for a while: those of deleted Services, in case they are created again, and those that a
-// pool edit has taken away, in case it is undone. A Service prefers these IPs the next time that it needs one, but
+// memory remembers former IPs for a while: those of deleted Services, in case they are created again, and those that an
+// edit has taken away, in case it is undone. A Service prefers these IPs the next time that it needs one, but
 // never gives up a working IP for them. Expired memos stay in the store until its next write.
 type memory struct {
 	// window is how long IPs are remembered. If it is 0, nothing is.
@@ -172,7 +172,7 @@ func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bo
 			continue
 		}
 		if earlier := m.memos[svc.key]; earlier.Displaced && now.Before(earlier.Until) {
-			// Users recreate a Service to get back what a pool edit took, so those IPs stay in front.
+			// Users recreate a Service to get back what an edit took, so those IPs stay in front.
 			ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(earlier.Addresses, ip) })
 			ips = slices.Concat(earlier.Addresses, ips)
 		}

@@ -101,7 +101,7 @@ func TestMemoryOfDisplacedServices(t *testing.T) {
 		key := model.ServiceKey{Namespace: "shop", Name: "web"}
 		ip := netip.MustParseAddr(text)
 		svc := model.Service{Key: key, Families: []model.Family{model.IPv4}, Assigned: []netip.Addr{ip}}
-		d := ipam.Decision{Key: key, Cleared: []ipam.Cleared{{Address: ip, ByPool: true}}}
+		d := ipam.Decision{Key: key, Cleared: []ipam.Cleared{{Address: ip, Displaced: true}}}
 		m.follow([]model.Service{svc}, &ipam.Result{Services: []ipam.Decision{d}}, now)
 	}
 	remembered(t, has(original))

@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/prose"
 )
 
-// FormerIPHints returns a hint for each Service that a pool edit has renumbered, and that could have its former IPs
+// FormerIPHints returns a hint for each Service that an edit has renumbered, and that could have its former IPs
 // back. The hint ends with the command that requests them.
 func (v *View) FormerIPHints() map[model.ServiceKey]string {
 	requests := map[model.ServiceKey][]netip.Addr{}
@@ -23,7 +23,7 @@ func (v *View) FormerIPHints() map[model.ServiceKey]string {
 		if !exists || len(svc.Request.Addresses) > 0 { // a Service that requests IPs has chosen them
 			continue
 		}
-		if ips := v.withFormerIPs(svc.Assigned, former.Addresses); !slices.Equal(ips, svc.Assigned) {
+		if ips := v.withFormerIPs(svc, former.Addresses); !slices.Equal(ips, svc.Assigned) {
 			requests[svc.Key] = ips
 		}
 	}
@@ -42,7 +42,7 @@ func (v *View) FormerIPHints() map[model.ServiceKey]string {
 	hints := map[model.ServiceKey]string{}
 	for key, ips := range requests {
 		if slices.Equal(plan.DecisionOf(key).Addresses, ips) {
-			hints[key] = fmt.Sprintf("a pool edit changed the Service's IP. To return to %[1]s, run: "+
+			hints[key] = fmt.Sprintf("an edit changed the Service's IP. To return to %[1]s, run: "+
 				"kubectl annotate service %[2]s -n %[3]s %[4]s=%[1]s",
 				strings.Join(prose.Strings(ips), ","), key.Name, key.Namespace, api.AnnotationLoadBalancerIPs)
 		}
@@ -50,14 +50,26 @@ func (v *View) FormerIPHints() map[model.ServiceKey]string {
 	return hints
 }
 
-// withFormerIPs replaces each of the current IPs with the first former IP of its family, unless that is in use.
-func (v *View) withFormerIPs(current, former []netip.Addr) []netip.Addr {
-	ips := slices.Clone(current)
-	for i, ip := range current {
+// withFormerIPs replaces each IP of a Service with the first former IP of its family, unless that is in use by a
+// Service with another sharing key.
+func (v *View) withFormerIPs(svc *model.Service, former []netip.Addr) []netip.Addr {
+	excludes := func(user *model.Service) bool { return svc.SharingKey == "" || user.SharingKey != svc.SharingKey }
+	ips := slices.Clone(svc.Assigned)
+	for i, ip := range svc.Assigned {
 		first := slices.IndexFunc(former, func(old netip.Addr) bool { return old.Is4() == ip.Is4() })
-		if first >= 0 && len(v.Announce.ServicesAt(former[first])) == 0 {
+		if first >= 0 && !slices.ContainsFunc(v.Announce.ServicesAt(former[first]), excludes) {
 			ips[i] = former[first]
 		}
 	}
 	return ips
+}
+
+// FormerIPs returns the IPs that an edit has taken from a Service, for as long as the controller remembers them.
+func (v *View) FormerIPs(svc *model.Service) (ips []netip.Addr) {
+	for _, former := range v.Snapshot.Remembered {
+		if former.Key == svc.Key && former.Displaced {
+			ips = slices.Clone(former.Addresses)
+		}
+	}
+	return slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // buildSnapshot returns the input for planning IP assignments and announcements, and the problems of invalid objects.
-// Remembered are the former IPs of Services that were deleted or, if Displaced, lost them to a pool edit.
+// Remembered are the former IPs of Services that were deleted or, if Displaced, lost them to an edit.
 func buildSnapshot(c *cluster.State) (model.Snapshot, []snapshot.Problem) {
 	options := snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
 	s, problems := snapshot.Build(objectsOf(c), options)

@@ -155,7 +155,7 @@ func (p *planner) rankReserved(svc *service, reserved *reservedIP) reservedRank 
 	return lastUsedByOther
 }
 
-// findPrevious finds an IP that svc had before it was deleted, or displaced by a change of the pools.
+// findPrevious finds an IP that svc had before it was deleted, or displaced.
 func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 	for _, ip := range p.previousIPs[svc.spec.Key] {
 		if model.FamilyOf(ip) != f || p.ledger.reserved[ip] != nil {

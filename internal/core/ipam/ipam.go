@@ -21,7 +21,7 @@
 //	admits     a pool or reservation admits a Service if its selectors or lists of names match the Service
 //	frozen     a frozen pool, such as an invalid one, allocates no new IPs, but Services keep those that they have
 //	occupied   an occupied IP lies in a pool but is used by something else, such as a node
-//	displaced  a displaced Service lost an IP because a pool changed, and prefers that IP if it needs one again
+//	displaced  a displaced Service lost an IP to a pool edit or a sharing conflict, and prefers it if it needs one again
 //	restored   a restored Service was recreated from a backup, and has its former IPs only in an annotation
 //	slot       an IP or pending DHCP lease, together with the Services that share it
 //
@@ -161,8 +161,9 @@ type PendingLease struct {
 type Cleared struct {
 	Address netip.Addr
 	Why     string // one clause for the event, e.g. `no pool contains it`
-	// ByPool means that the pools no longer allow the IP. The caller should remember the Service as displaced.
-	ByPool bool `json:",omitempty"`
+	// Displaced means that the Service has not asked to give the IP up: the pools no longer allow it, or the Service
+	// still has the IP's sharing key, but an edit has made it incompatible. The caller should remember the IP.
+	Displaced bool `json:",omitempty"`
 }
 
 // Usage counts the IPs of one pool. Numbers that do not fit into an int64 are math.MaxInt64. A frozen pool may have

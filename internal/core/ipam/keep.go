@@ -104,12 +104,16 @@ func (p *planner) keep(svc *service) {
 			continue // listed twice
 		}
 		from, why := p.poolOfAssigned(svc, i)
-		byPool := why != "" || svc.leftRequestedPool(from)
+		displaced := why != "" || svc.leftRequestedPool(from)
 		if why == "" {
-			why = p.whyCleared(svc, ip, from)
+			why = svc.whyUndesired(ip, from)
+		}
+		if s := p.ledger.slots[ip]; why == "" && s != nil {
+			why = s.whyEvicted(svc)
+			displaced = displaced || (svc.edited && svc.spec.SharingKey == s.key)
 		}
 		if why != "" {
-			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why), ByPool: byPool})
+			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why), Displaced: displaced})
 			continue
 		}
 		p.give(svc, allocation{resource: resource{ip: ip}, pool: from})
@@ -122,17 +126,6 @@ func (p *planner) keep(svc *service) {
 func (svc *service) leftRequestedPool(now *pool) bool {
 	requested := svc.request.pool
 	return requested != nil && requested != now && slices.Contains(svc.spec.AssignedPools, requested.Name)
-}
-
-// whyCleared explains why svc loses an IP that its pool would let it keep. It returns "" if svc keeps it.
-func (p *planner) whyCleared(svc *service, ip netip.Addr, from *pool) string {
-	if why := svc.whyUndesired(ip, from); why != "" {
-		return why
-	}
-	if s := p.ledger.slots[ip]; s != nil {
-		return s.whyEvicted(svc)
-	}
-	return ""
 }
 
 // whyEvicted explains why svc loses an IP that Services with higher precedence have already kept. It returns "" if svc

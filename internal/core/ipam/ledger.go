@@ -17,7 +17,7 @@ type ledger struct {
 	shared map[sharingKey]*sharedSlots
 
 	reserved map[netip.Addr]*reservedIP
-	// formerUsers are the Services that had an IP until they were deleted or displaced by a pool change, and may come
+	// formerUsers are the Services that had an IP until they were deleted or displaced, and may come
 	// back for it.
 	formerUsers map[netip.Addr][]model.ServiceKey
 	// lastChoice contains the former IPs of Services restored from a backup (model.Service.RestoredIPs). Like the IPs

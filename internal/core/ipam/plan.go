@@ -33,7 +33,7 @@ type planner struct {
 	services     []service      // oldest first
 	reservations []*reservation // oldest first
 
-	// previousIPs are the IPs that a Service had before it was deleted, or displaced by a change to the pools.
+	// previousIPs are the IPs that a Service had before it was deleted, or displaced.
 	previousIPs map[model.ServiceKey][]netip.Addr
 }
 

@@ -114,7 +114,7 @@ func (r *Reservation) Admits(name string, labels map[string]string) bool {
 type Remembered struct {
 	Key       ServiceKey
 	Addresses []netip.Addr
-	// Displaced means that the Service was not deleted, but lost the IPs to pool edits. Addresses then lists the IPs in
+	// Displaced means that the Service was not deleted, but lost the IPs to edits. Addresses then lists the IPs in
 	// the order in which they were lost.
 	Displaced bool `json:",omitempty"`
 }

@@ -195,7 +195,7 @@ func (r *reader) readServices(also model.ServiceKey) {
 }
 
 // readJournal reads the ConfigMap with the IPs that the controller keeps for deleted Services, and for displaced ones,
-// which lost their IPs to a pool edit.
+// which lost their IPs to an edit.
 func (r *reader) readJournal() {
 	c := r.state
 	var stored corev1.ConfigMap

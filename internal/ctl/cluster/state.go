@@ -81,7 +81,7 @@ type RememberedService struct {
 	Name      string       `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
 	Until     metav1.Time  `json:"until"`
-	// Displaced means that a pool edit took the IPs away.
+	// Displaced means that an edit of a pool, or a sharing conflict, took the IPs away.
 	Displaced bool `json:"displaced,omitempty"`
 }
 

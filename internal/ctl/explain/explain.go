@@ -214,6 +214,9 @@ func (e *explanation) allocationLines() []string {
 		}
 		lines = append(lines, line)
 	}
+	if former := e.view.FormerIPs(e.svc); len(former) > 0 {
+		lines = append(lines, "formerly "+render.Enumerate(former, 2)+", until an edit; see the ClearAssignment event")
+	}
 	for _, cleared := range e.decision.Cleared {
 		lines = append(lines, fmt.Sprintf("the controller will release %s: %s", cleared.Address, cleared.Why))
 	}

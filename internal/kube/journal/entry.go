@@ -84,7 +84,7 @@ func merge(old, added []Entry) []Entry {
 	return merged
 }
 
-// Memo records the IPs of a Service that was deleted, or that lost them to a pool edit. The Service can get them back
+// Memo records the IPs of a Service that was deleted, or that lost them to an edit. The Service can get them back
 // before Until.
 type Memo struct {
 	model.Remembered

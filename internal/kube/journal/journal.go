@@ -19,7 +19,7 @@
 // docs/development/decisions/0006-allocation-journal.md.
 //
 // The ConfigMap also carries memos from one leader to the next: the IPs of Services that were recently deleted, or that
-// lost them to a pool edit. See SetRemembered.
+// lost them to an edit. See SetRemembered.
 package journal
 
 import (

@@ -598,3 +598,25 @@ func TestRevokesFirst(t *testing.T) {
 		t.Errorf("%d writes, the first to %s", len(writes), writes[0].Object.GetName())
 	}
 }
+
+// A Service that an edit evicts from a shared IP gets a warning. One that removes its sharing key has asked for that.
+func TestEvictionEvent(t *testing.T) {
+	t.Parallel()
+	sharer := func(name string, port int32) *corev1.Service {
+		return service(name, func(s *corev1.Service) {
+			s.Annotations = map[string]string{api.AnnotationAllowSharedIP: "edge"}
+			s.Spec.Ports[0].Port = port
+		})
+	}
+	for want, edit := range map[string]func(*corev1.Service){
+		"b Warning ClearAssignment": func(s *corev1.Service) { s.Spec.ExternalTrafficPolicy = "Local" },
+		"b Normal ClearAssignment":  func(s *corev1.Service) { delete(s.Annotations, api.AnnotationAllowSharedIP) },
+	} {
+		o := cluster(sharer("a", 80), sharer("b", 25))
+		o = apply(t, o, reconcile(o, opt))
+		edit(o.Services[1])
+		if got := events(reconcile(o, later)); len(got) == 0 || !strings.HasPrefix(got[0], want) {
+			t.Errorf("events %q, want %q first", got, want)
+		}
+	}
+}

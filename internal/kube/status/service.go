@@ -327,7 +327,7 @@ func clearedEvents(d *ipam.Decision) []Event {
 		parts[i] = fmt.Sprintf("%s (%s)", c.Address, c.Why)
 	}
 	text := "Cleared " + strings.Join(parts, ", ")
-	if slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return c.ByPool }) {
+	if slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return c.Displaced }) {
 		return []Event{warning(api.EventClearAssignment, text)} // the Service's owner did not ask for this
 	}
 	return []Event{normal(api.EventClearAssignment, text)}
