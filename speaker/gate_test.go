@@ -84,6 +84,7 @@ func TestRankFollowsTheHealthCheckNodePort(t *testing.T) {
 			Nodes:             []model.Node{{Name: "n1"}, {Name: "n2"}},
 			Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: vip, To: vip}}}},
 			BGPAdvertisements: []model.BGPAdvertisement{{Scope: model.Scope{AllPools: true}, AggregationLength: 32}},
+			Peers:             []model.Peer{{Name: "tor"}},
 			Services:          []model.Service{sharer("mail", mailPort, mail...), sharer("ingress", ingressPort, onN1, onN2)},
 		}
 		p := &planned{snapshot: s, plan: announce.Plan(s, "n1")}
@@ -105,4 +106,7 @@ func TestRankFollowsTheHealthCheckNodePort(t *testing.T) {
 	want("once it is", announce.MissingOldest, terminating, onN2)
 	delete(successors, mailPort)
 	want("when its port is no longer polled", announce.MissingOldest, terminating, onN2)
+	want("while the port may still count the old Pod", announce.MissingOldest, onN1, onN2)
+	now = now.Add(2 * time.Second)
+	want("afterward", 0, onN1, onN2)
 }

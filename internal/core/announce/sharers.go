@@ -74,30 +74,24 @@ func (p placement) missingOn(node model.NodeName) (missing Missing) {
 
 // place returns the placement for the parts that share an IP. They must be in placingOrder.
 func (r *Result) place(sharers []int) placement {
-	if p := r.placeByConsent(sharers); p.isRanked() {
-		return p
-	}
-	if only := r.placingPart(sharers); only != nil {
-		return placement{only}
-	}
-	return nil
-}
-
-// placeByConsent returns the placement of Services that all allow different Pods, and nil for others. A Service that is
-// about to lose the IP has no say. A node's own IP cannot move, so it needs no ranking.
-func (r *Result) placeByConsent(sharers []int) (p placement) {
-	if len(sharers) < 2 || r.IsNodeIP(r.parts[sharers[0]].Assigned[0]) {
+	first := r.placingPart(sharers)
+	if first == nil {
 		return nil
 	}
+	if len(sharers) == 1 || r.IsNodeIP(first.Assigned[0]) { // a node's own IP cannot move
+		return placement{first}
+	}
+	p := placement{first}
 	mayEvict := !r.podsCompatible(sharers)
-	hasCluster := false // one Service with that policy admits all nodes, so further ones make no difference
+	hasCluster := !first.Local // one Service with that policy admits all nodes, so further ones make no difference
 	for _, i := range sharers {
 		svc := &r.parts[i]
 		switch {
-		case svc.changed && mayEvict:
+		case svc.changed && mayEvict: // it is about to lose the IP, so it has no say
 		case !svc.DifferentPods:
-			return nil
-		case serves(svc.Service) && (svc.Local || !hasCluster) && len(p) < maxPlacement:
+			return placement{first}
+		case svc == first || !serves(svc.Service) || len(p) == maxPlacement:
+		case svc.Local || !hasCluster:
 			p = append(p, svc)
 			hasCluster = hasCluster || !svc.Local
 		}
@@ -105,8 +99,8 @@ func (r *Result) placeByConsent(sharers []int) (p placement) {
 	return p
 }
 
-// podsCompatible reports whether Services may keep sharing an IP wherever their Pods are: all but the oldest consent,
-// or all are Local and have equal selectors. The controller then evicts none of them because of its Pods.
+// podsCompatible reports whether the oldest Service keeps a shared IP wherever the Pods are: all others consent, or
+// all are Local and have equal selectors. If it consents too, the controller evicts no Service because of its Pods.
 func (r *Result) podsCompatible(sharers []int) bool {
 	oldest := &r.parts[slices.Min(sharers)]
 	newerConsent := true
@@ -247,7 +241,7 @@ type sharedIP struct {
 // newSharedIP plans an IP for the parts that use it, which must be in placingOrder.
 func (r *Result) newSharedIP(ip netip.Addr, sharers []int) *sharedIP {
 	shared := &sharedIP{placement: r.place(sharers)}
-	shared.allAdvertise = shared.placement.isRanked() && r.routersFollowRanking(ip)
+	shared.allAdvertise = shared.placement.isRanked() && r.routersFollowRanking(ip, shared.placement[0])
 	if n := slices.IndexFunc(sharers, func(i int) bool { return serves(r.parts[i].Service) }); n >= 0 {
 		shared.first = &r.parts[sharers[n]]
 	}
@@ -255,8 +249,9 @@ func (r *Result) newSharedIP(ip netip.Addr, sharers []int) *sharedIP {
 }
 
 // routersFollowRanking reports whether a longer AS path and a higher MED decide between the routes to an IP. They do
-// not if it is part of an aggregate, or if its advertisements differ in an attribute that routers compare.
-func (r *Result) routersFollowRanking(ip netip.Addr) bool {
+// not if it is part of an aggregate, if its advertisements differ in an attribute that routers compare, or if a router
+// gets no route from a node of the oldest Service.
+func (r *Result) routersFollowRanking(ip netip.Addr, oldest *part) bool {
 	ads := r.bgpAdsFor(ip, nil)
 	for _, i := range ads {
 		ad := &r.snapshot.BGPAdvertisements[i]
@@ -266,7 +261,20 @@ func (r *Result) routersFollowRanking(ip netip.Addr) bool {
 			return false
 		}
 	}
+	for i := range r.snapshot.Peers {
+		if peer := &r.snapshot.Peers[i]; r.advertisedTo(ads, peer) && !r.peersWithNodeOf(peer, oldest) {
+			return false
+		}
+	}
 	return true
+}
+
+// peersWithNodeOf reports whether a BGPPeer selects a node that serves a Service.
+func (r *Result) peersWithNodeOf(peer *model.Peer, svc *part) bool {
+	return slices.ContainsFunc(r.possibleNodes(svc.Service), func(name model.NodeName) bool {
+		node := r.snapshot.Node(name)
+		return node != nil && peer.Selects(node)
+	})
 }
 
 // missingAt returns Announcement.Missing for an IP on a node.

@@ -138,6 +138,31 @@ func TestLastResortRoutes(t *testing.T) {
 	}
 }
 
+func TestNoLastResortRoutes(t *testing.T) {
+	t.Parallel()
+	routesOfN2 := func(oldest, newer string, edit func(*model.Snapshot)) []announce.Announcement {
+		s := sharers(t, oldest, newer)
+		byBGP(s)
+		s.BGPAdvertisements = []model.BGPAdvertisement{hostRoutes("bgp")}
+		edit(s)
+		return announce.Plan(s, "n2").BGP
+	}
+	otherRack := func(s *model.Snapshot) {
+		s.Nodes[1].Labels = map[string]string{"rack": "b"}
+		s.Peers = append(s.Peers, model.Peer{Name: "b", NodeSelectors: []model.Selector{parseSelector("rack:b")}})
+	}
+	if routes := routesOfN2("local consents eps=n1", "local consents eps=n1,n2", otherRack); len(routes) > 0 {
+		t.Errorf("n2 advertises %+v to a router that has no better route", routes)
+	}
+	aggregate := func(s *model.Snapshot) {
+		s.Services[1].Key.Namespace = "a"
+		s.BGPAdvertisements[0].AggregationLength = 29
+	}
+	if routes := routesOfN2("consents pods=web eps=n1", "local consents pods=web eps=n1", aggregate); len(routes) > 0 {
+		t.Errorf("n2 advertises %+v without the Pods that both Services select", routes)
+	}
+}
+
 // The readiness gate waits for the oldest Service that a node serves.
 func TestHealthPortOfSharers(t *testing.T) {
 	t.Parallel()

@@ -110,7 +110,8 @@ func (p *planner) keep(svc *service) {
 		}
 		if s := p.ledger.slots[ip]; why == "" && s != nil {
 			why = s.whyEvicted(svc)
-			displaced = displaced || (svc.edited && svc.spec.SharingKey == s.key)
+			keepsKey := s.key != "" && svc.spec.SharingKey == s.key
+			displaced = displaced || (svc.edited && keepsKey)
 		}
 		if why != "" {
 			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why), Displaced: displaced})

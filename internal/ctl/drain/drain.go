@@ -114,7 +114,8 @@ func checkSuccessors(node model.NodeName, switchovers []switchover) error {
 	slices.SortFunc(orphans, model.ServiceKey.Compare)
 	orphans = slices.Compact(orphans)
 	return fmt.Errorf("only node %q can announce Service %s. To see why, run heraldctl explain service %s. "+
-		"With externalTrafficPolicy Local, first start a Pod on another node. "+
+		"With externalTrafficPolicy Local, first start a Pod on another node, beside those of any Service that shares "+
+		"its IP. "+
 		"To accept the outage, run kubectl annotate node %[1]s %[4]s=true",
 		node, render.Enumerate(orphans, maxNamedServices), orphans[0], api.AnnotationDrain)
 }
