@@ -21,7 +21,7 @@
 //	admits     a pool or reservation admits a Service if its selectors or lists of names match the Service
 //	frozen     a frozen pool, such as an invalid one, allocates no new IPs, but Services keep those that they have
 //	occupied   an occupied IP lies in a pool but is used by something else, such as a node
-//	displaced  a displaced Service lost an IP to a pool edit or a sharing conflict, and prefers it if it needs one again
+//	displaced  a displaced Service lost an IP to a pool edit or a sharing conflict, and prefers it if it needs one
 //	restored   a restored Service was recreated from a backup, and has its former IPs only in an annotation
 //	slot       an IP or pending DHCP lease, together with the Services that share it
 //

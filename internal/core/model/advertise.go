@@ -61,13 +61,13 @@ type BGPAdvertisement struct {
 
 // Aggregate returns the prefix that the advertisement announces for an IP. It is a host route if the IP's pool range is
 // too small for the aggregation length, as 192.0.2.0/28 is for /24 (Unaggregated).
-func (ad *BGPAdvertisement) Aggregate(ip netip.Addr) netip.Prefix {
-	if slices.ContainsFunc(ad.Unaggregated, func(r Range) bool { return r.Contains(ip) }) {
+func (a *BGPAdvertisement) Aggregate(ip netip.Addr) netip.Prefix {
+	if slices.ContainsFunc(a.Unaggregated, func(r Range) bool { return r.Contains(ip) }) {
 		return netip.PrefixFrom(ip, ip.BitLen())
 	}
-	length := ad.AggregationLengthV6
+	length := a.AggregationLengthV6
 	if ip.Is4() {
-		length = ad.AggregationLength
+		length = a.AggregationLength
 	}
 	return netip.PrefixFrom(ip, length).Masked()
 }
