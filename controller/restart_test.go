@@ -122,6 +122,14 @@ func TestNoGracefulRestart(t *testing.T) {
 			s.objs.Nodes[0].Spec.Unschedulable = true
 			s.deleteSpeaker()
 		}, noSpeaker},
+		{"the node is shutting down", negotiated, func(s *announceFixture) {
+			s.objs.Nodes[0].Status.Conditions[0].Status = corev1.ConditionFalse
+			s.deleteSpeaker()
+		}, noSpeaker},
+		{"the Node is being deleted", negotiated, func(s *announceFixture) {
+			s.objs.Nodes[0].DeletionTimestamp = &metav1.Time{Time: s.now}
+			s.deleteSpeaker()
+		}, noSpeaker},
 		{"the endpoints are gone", negotiated, func(s *announceFixture) {
 			s.deleteSpeaker()
 			s.objs.EndpointSlices = nil

@@ -61,20 +61,13 @@ func isLeaving(objs snapshot.Objects, self model.NodeName) bool {
 		return true
 	}
 	node := objs.Nodes[i]
-	if node.Spec.Unschedulable || node.DeletionTimestamp != nil {
-		return true
-	}
-	// During a graceful node shutdown, the kubelet sets Ready to False.
-	shuttingDown := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionFalse
-	})
 	deselected := slices.ContainsFunc(objs.HeraldPods, func(p *corev1.Pod) bool {
 		if p.Spec.NodeName != node.Name {
 			return false
 		}
 		return !labels.SelectorFromSet(p.Spec.NodeSelector).Matches(labels.Set(node.Labels))
 	})
-	return shuttingDown || deselected
+	return snapshot.NodeLeaving(node) || deselected
 }
 
 // gossipPort returns the port for messages between speakers, or fallback if the Pod has none.
