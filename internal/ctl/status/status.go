@@ -363,7 +363,7 @@ func (s *Status) checkSessions(v *ctl.View) {
 		about := named(kindSession, session.Node+" to "+session.Peer)
 		if !session.Working() {
 			text := cmp.Or(session.Problem, "the session is "+render.OrDash(session.State))
-			if peer, _ := corebgp.SplitName(session.Peer); !usesPeer(v, session.Node, peer) {
+			if peer, _ := corebgp.SplitName(session.Peer); !usesPeer(v, peer) {
 				s.warning(about, "", "%s. Nothing uses this BGPPeer: delete it, or use it in a BGPAdvertisement", text)
 				continue
 			}
@@ -379,11 +379,11 @@ func (s *Status) checkSessions(v *ctl.View) {
 	}
 }
 
-// usesPeer reports whether a BGPAdvertisement uses a BGPPeer, or the node may do so for the control-plane VIP, which
-// needs no advertisement.
-func usesPeer(v *ctl.View, node, peer string) bool {
+// usesPeer reports whether a BGPAdvertisement uses a BGPPeer. The control-plane VIP does not count: it needs no
+// BGPPeer, and checkControlPlane reports a problem if it has no session with one of its routers.
+func usesPeer(v *ctl.View, peer string) bool {
 	uses := func(ad model.BGPAdvertisement) bool { return len(ad.Peers) == 0 || slices.Contains(ad.Peers, peer) }
-	return slices.ContainsFunc(v.Snapshot.BGPAdvertisements, uses) || v.SpeakerState(node).ControlPlane != nil
+	return slices.ContainsFunc(v.Snapshot.BGPAdvertisements, uses)
 }
 
 // checkServices counts the Services, and says why for each one that clients cannot reach.

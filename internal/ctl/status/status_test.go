@@ -144,8 +144,9 @@ func TestStatusSummarizesFullPools(t *testing.T) {
 	}
 }
 
-// The control-plane VIP is advertised to a BGPPeer without a BGPAdvertisement.
-func TestControlPlaneMayUsePeer(t *testing.T) {
+// A control-plane VIP does not make an unused BGPPeer a problem. If the VIP uses the same router, it reports the failure
+// itself.
+func TestUnusedPeerWithControlPlaneVIP(t *testing.T) {
 	t.Parallel()
 	const report = `---
 apiVersion: metallb.io/v1beta1
@@ -154,11 +155,18 @@ metadata:
   name: speaker-node1
   namespace: metallb-system
   labels: {metallb.io/component-type: speaker, metallb.io/node-name: node1}
-status: {controlPlane: {addresses: [192.0.2.99], apiServer: Ready}}
+status: {controlPlane: {addresses: [192.0.2.99], apiServer: Ready, problem: %q}}
 `
 	unused := ctltest.ReadSection(t, "../cli/testdata/bgp-unused-peer.txtar", "cluster")
-	s := status.New(ctl.NewView(ctltest.Read(t, ctltest.ThreeNodes(t)+"---\n"+unused+report)))
-	if len(s.Problems) != 1 || !status.OfSessions(s.Problems[0]) {
-		t.Errorf("problems: %+v, want the session that is down", s.Problems)
+	problemsWith := func(vipProblem string) []status.Finding {
+		objects := ctltest.ThreeNodes(t) + "---\n" + unused + fmt.Sprintf(report, vipProblem)
+		return status.New(ctl.NewView(ctltest.Read(t, objects))).Problems
+	}
+	if got := problemsWith(""); len(got) != 0 {
+		t.Errorf("with an L2 VIP: problems %+v, want none", got)
+	}
+	const routerDown = "router 192.168.2.250: no route to 192.168.2.250"
+	if got := problemsWith(routerDown); len(got) != 1 || got[0].Text != routerDown {
+		t.Errorf("with a VIP that uses the router: problems %+v, want only %q", got, routerDown)
 	}
 }
