@@ -169,6 +169,9 @@ func (l *lister) address(svc *model.Service, ip netip.Addr, pool string, routed 
 	if a.Separate && a.Announced != "" {
 		a.Announced = string(cmp.Or(l.view.AnnouncementFailure(id).Code, reason.Announcing))
 	}
+	if node := l.view.RestartingNode(id); node != "" && len(a.Nodes) == 0 {
+		a.Nodes = []string{string(node)}
+	}
 	// An L2 owner is reported for a whole part: the IPs of a Service that are announced together. If L2Advertisements
 	// cover only one IP of a dual-stack Service, the owner does not answer for the other.
 	if g, ok := l.view.Announce.Group(id); ok && !g.Has(ip) {

@@ -59,6 +59,8 @@ func (p Path) Configured() bool {
 type Explanation struct {
 	// Paths has an entry for each node and router that the filter selects.
 	Paths []Path `json:"paths"`
+	// Restarting lists the nodes whose routes routers keep during a graceful restart, whatever the filter.
+	Restarting []model.NodeName `json:"restarting,omitempty"`
 	// Connections is about all nodes, whatever the filter. It is nil if no node advertises the Service.
 	Connections *Connections `json:"connections,omitempty"`
 }
@@ -73,6 +75,9 @@ func Explain(v *ctl.View, f Filter) (*Explanation, error) {
 		for _, path := range TracePaths(v, p, f) {
 			path.Address = p.ID.IP
 			e.Paths = append(e.Paths, path)
+		}
+		if node := v.RestartingNode(p.ID); node != "" && !slices.Contains(e.Restarting, node) {
+			e.Restarting = append(e.Restarting, node)
 		}
 		if e.Connections == nil {
 			e.Connections = describeConnections(v, p)
@@ -278,6 +283,11 @@ func SessionFix(v *ctl.View, node model.NodeName) string {
 	return "Fix the session: docs/reference/bgp.md explains the errors."
 }
 
+// DescribeRestart says why a Service is reachable although the speaker that advertised it has no session.
+func DescribeRestart(node model.NodeName) string {
+	return fmt.Sprintf("Routers keep the routes of node %q while its speaker restarts", node)
+}
+
 // asSuffix returns ": text" for appending to a sentence, or "" if the text is empty.
 func asSuffix(text string) string {
 	if text == "" {
@@ -354,7 +364,12 @@ func PrintExplanation(w io.Writer, e *Explanation, format render.Format) error {
 			fixes = append(fixes, fix)
 		}
 	}
-	text := render.Section("What to do", fixes)
+	var restarts []string
+	for _, node := range e.Restarting {
+		restarts = append(restarts, DescribeRestart(node)+".")
+	}
+	text := render.Section("Graceful restart", restarts)
+	text += render.Section("What to do", fixes)
 	if slices.ContainsFunc(e.Paths, func(p Path) bool { return p.Announced }) {
 		text += render.Section("Routers", []string{ctl.RouterPolicyHint})
 	}

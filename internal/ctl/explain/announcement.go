@@ -171,7 +171,7 @@ func (e partExplanation) bgpAnnouncement() announcement {
 	switch restarting := e.view.RestartingNode(e.part.ID); {
 	case len(nodes) == 0 && restarting != "":
 		a.code = reason.Announcing
-		a.summary = fmt.Sprintf("Routers keep the routes of node %q while its speaker restarts", restarting)
+		a.summary = bgp.DescribeRestart(restarting)
 	case len(nodes) == 0:
 		a.code = cmp.Or(a.code, reason.NoSession)
 		e.adviseOnInvalid(snapshot.KindBGPAdvertisement, snapshot.KindPeer, snapshot.KindBFDProfile)
