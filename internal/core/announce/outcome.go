@@ -294,7 +294,7 @@ func (r *Outcomes) routed(id model.Part, recorded Announcer) Outcome {
 	if why := r.unreachableIP(id, false); why.Code != "" {
 		return out.partial(why)
 	}
-	out.Announcer.RestartTime = PathOf(r.paths[id], node).restartTime(svc.Assigned)
+	out.Announcer.RestartTime = PathOf(r.paths[id], node).shortestRestartTime(svc.Assigned)
 	if previous != "" {
 		return out
 	}

@@ -39,8 +39,8 @@ type Path struct {
 	Reached [2]bool
 	// Waiting means that the node holds the routes back until kube-proxy serves the Service.
 	Waiting bool
-	// KeptFor says for each model.Family how long some router keeps the route while the speaker restarts.
-	KeptFor [2]time.Duration
+	// RestartTime says for each model.Family how long some router keeps the route while the speaker restarts.
+	RestartTime [2]time.Duration
 }
 
 // Announces reports whether the node has sent a route to a router.
@@ -53,15 +53,16 @@ func (p *Path) addPeer(name string, family model.Family, sessions Sessions) {
 	if slices.Contains(sessions.Up, name) && !slices.Contains(sessions.Unsent[family], name) {
 		p.Up = append(p.Up, name)
 		p.Reached[family] = true
-		p.KeptFor[family] = max(p.KeptFor[family], sessions.RestartTimes[name])
+		p.RestartTime[family] = max(p.RestartTime[family], sessions.RestartTimes[name])
 	}
 }
 
-// restartTime returns how long all of the IPs stay reachable while the node's speaker restarts. ips must not be empty.
-func (p *Path) restartTime(ips []netip.Addr) time.Duration {
-	shortest := p.KeptFor[model.FamilyOf(ips[0])]
+// shortestRestartTime returns how long all of the IPs stay reachable while the node's speaker restarts. ips must not be
+// empty.
+func (p *Path) shortestRestartTime(ips []netip.Addr) time.Duration {
+	shortest := p.RestartTime[model.FamilyOf(ips[0])]
 	for _, ip := range ips[1:] {
-		shortest = min(shortest, p.KeptFor[model.FamilyOf(ip)])
+		shortest = min(shortest, p.RestartTime[model.FamilyOf(ip)])
 	}
 	return shortest
 }
