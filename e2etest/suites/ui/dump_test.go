@@ -75,7 +75,8 @@ func dump(t *testing.T, s size) string {
 	add("namespaces", object{"metadata": meta("", "shop", nil)})
 	for i := range s.services {
 		name := fmt.Sprintf("web%d", i+1)
-		ip := fmt.Sprintf("192.168.%d.%d", 2+i/250, 1+i%250)
+		host := 129 + i // the first VIP is 192.168.2.130, as in the guides
+		ip := fmt.Sprintf("192.168.%d.%d", 2+host/250, 1+host%250)
 		if some := []string{"web", "api", "search", "mail"}; i < len(some) {
 			name = some[i]
 		}

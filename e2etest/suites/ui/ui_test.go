@@ -38,7 +38,7 @@ func TestPage(t *testing.T) {
 	}{
 		{
 			name: "one", size: size{nodes: 1, services: 1}, width: 1000, height: 500,
-			want: []string{"The Service is reachable", "192.168.2.1", "shop/web", "node1", "1 address", "node1"},
+			want: []string{"The Service is reachable", "192.168.2.130", "shop/web", "node1", "1 address", "node1"},
 		},
 		{ // make pictures saves this case as docs/ui.png
 			name: "docs", size: size{nodes: 3, services: 4}, width: 900, height: 540,
@@ -47,13 +47,13 @@ func TestPage(t *testing.T) {
 		{
 			name: "few", size: size{nodes: 3, services: 5}, width: 1600, height: 900,
 			want: []string{
-				"1 of 5 Services is unreachable", "192.168.2.3", "has no serving endpoints", "Check Pod readiness",
-				"Clients connect to", "192.168.2.5",
+				"1 of 5 Services is unreachable", "192.168.2.132", "has no serving endpoints", "Check Pod readiness",
+				"Clients connect to", "192.168.2.134",
 			},
 		},
 		{
 			name: "few on a phone", size: size{nodes: 3, services: 5}, width: 400, height: 900, dark: true,
-			want: []string{"1 of 5 Services is unreachable", "192.168.2.3", "has no serving endpoints", "192.168.2.5"},
+			want: []string{"1 of 5 Services is unreachable", "192.168.2.132", "has no serving endpoints", "192.168.2.134"},
 		},
 		{
 			name: "routers", size: size{nodes: 3, services: 4, routers: 2}, width: 1600, height: 900, dark: true,
@@ -66,7 +66,7 @@ func TestPage(t *testing.T) {
 		{
 			name: "many", size: size{nodes: 30, services: 1000}, width: 1600, height: 1000,
 			want: []string{
-				"10 of 1,000 Services are unreachable", "192.168.2.3", "and 7 more", "has no serving endpoints",
+				"10 of 1,000 Services are unreachable", "192.168.2.132", "and 7 more", "has no serving endpoints",
 				"990 Services", "node30", "Pods",
 			},
 		},
@@ -126,7 +126,7 @@ func TestKeyboard(t *testing.T) {
 	press("Tab", "")
 	press("Enter", "\r")
 	until(t, p, `document.querySelector("#more[open]")?.innerText`+
-		`.includes("Service shop/web777 has 192.168.5.27. Node") ?? false`, "true")
+		`.includes("Service shop/web777 has 192.168.5.156. Node") ?? false`, "true")
 	press("Escape", "")
 	until(t, p, `document.querySelector("#more[open]") === null && document.activeElement.id`, "a:shop/web777")
 }
