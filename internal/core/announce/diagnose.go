@@ -36,7 +36,11 @@ func (r *Result) noEndpointOnOwner(id model.Part, owner model.NodeName) reason.R
 		return reason.Reason{}
 	}
 	for _, ip := range svc.Assigned {
-		if shared := r.shared[ip]; shared != nil && serves(svc) && !svc.SamePods(shared.first.Service) {
+		shared := r.shared[ip]
+		if shared == nil || !serves(svc) {
+			continue
+		}
+		if shared.placement.isRanked() || !svc.SamePods(shared.first.Service) {
 			return noCommonNode(owner, "answers for", ip)
 		}
 	}

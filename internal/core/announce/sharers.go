@@ -224,7 +224,7 @@ func (r *Result) PreferredNextHops(
 // noCommonNode explains that a node attracts the traffic for a shared IP, but cannot serve one of the Services.
 func noCommonNode(node model.NodeName, verb string, ip netip.Addr) reason.Reason {
 	return reason.New(reason.NoCommonNode,
-		"node %q %s %s for an older Service that shares it, but has no serving endpoint of this Service, which "+
+		"node %q %s %s for another Service that shares it, but has no serving endpoint of this Service, which "+
 			"externalTrafficPolicy Local requires: run a Pod on that node, or use a separate IP", node, verb, ip)
 }
 

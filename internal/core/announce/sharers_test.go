@@ -78,6 +78,18 @@ func TestSharerWithoutCommonNodeInL2Mode(t *testing.T) {
 	}
 }
 
+// The node of the oldest Service is out, so one that serves only the newer Service answers.
+func TestOldestSharerOnLastResort(t *testing.T) {
+	t.Parallel()
+	s := sharers(t, "local consents eps=n1", "local consents eps=n1,n2")
+	oldest := s.Services[0].Key.Whole()
+	reports := announce.Reports{Services: map[model.Part][]announce.Report{oldest: {{Node: "n2"}}}}
+	plan := announce.Plan(s, "")
+	if got := plan.Outcomes(&reports).Outcome(oldest, none).Reason; got.Code != reason.NoCommonNode {
+		t.Errorf("the oldest Service reports %v", got)
+	}
+}
+
 func TestTerminatingPodOfNewerSharer(t *testing.T) {
 	t.Parallel()
 	ports := []netip.AddrPort{netip.MustParseAddrPort("10.1.0.1:25")}

@@ -367,7 +367,7 @@ func announcementReasons() []Info {
 		},
 		{
 			Code: NoCommonNode, Subject: Announced,
-			Meaning: "The Service shares its IP with an older one, and the traffic goes to a node without its Pods.",
+			Meaning: "The Service shares its IP with another one, and the traffic goes to a node without its Pods.",
 			Fix: "Run Pods of all these Services on the same nodes, and set heraldlb.io/allow-different-pods " +
 				"to \"true\" on each. Otherwise, use separate IPs.",
 		},
