@@ -9,8 +9,8 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"errors"
+	"reflect"
 	"slices"
-	"unsafe"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -53,7 +53,7 @@ func (e *encoder) encode(input planInput) ([]byte, error) {
 		rest = rest[len(services):]
 		last := e.chunks[services[0].Key]
 		stream := last.stream
-		if !identical(services, last.services) {
+		if !reflect.DeepEqual(services, last.services) {
 			if stream, err = compress(z, services); err != nil {
 				return nil, err
 			}
@@ -73,15 +73,6 @@ func firstChunk(services []model.Service) []model.Service {
 		n++
 	}
 	return services[:n]
-}
-
-// identical reports whether two lists are shallow copies of each other, as snapshot.Converter returns them for
-// unchanged Services. It may miss that two lists are equal, but unlike reflect.DeepEqual it takes almost no time.
-func identical(a, b []model.Service) bool {
-	memory := func(s []model.Service) []byte {
-		return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(s))), len(s)*int(unsafe.Sizeof(s[0])))
-	}
-	return bytes.Equal(memory(a), memory(b))
 }
 
 // compress returns one gzip stream of JSON values. It resets z, which is too large to allocate for each stream.

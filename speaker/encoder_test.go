@@ -86,7 +86,6 @@ func TestEncoderEqualsFreshOne(t *testing.T) {
 	}
 }
 
-// TestEncoderReusesChunks also fails if snapshot.Converter stops returning shallow copies of unchanged Services.
 func TestEncoderReusesChunks(t *testing.T) {
 	t.Parallel()
 	c := savingCluster{objs: benchCluster(500, false)}
