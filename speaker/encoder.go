@@ -43,7 +43,8 @@ func (e *encoder) encode(input planInput) ([]byte, error) {
 	s.Services = nil
 	input.Snapshot = &s
 	z := gzip.NewWriter(nil) // small, and with a checksum
-	file, err := compress(z, []savedHeader{{Version: savedVersion, Boot: currentBoot(), planInput: input}})
+	header := savedHeader{Version: savedVersion, Boot: currentBoot(), ServiceCount: len(rest), planInput: input}
+	file, err := compress(z, []savedHeader{header})
 	if err != nil {
 		return nil, err
 	}

@@ -103,3 +103,19 @@ func TestEncoderReusesChunks(t *testing.T) {
 		t.Errorf("deleting one Service encoded %d of %d chunks again, want at most 1 of many", encoded, len(before))
 	}
 }
+
+// TestFileTruncatedBetweenChunks covers the truncations that leave a valid gzip file.
+func TestFileTruncatedBetweenChunks(t *testing.T) {
+	t.Parallel()
+	c := savingCluster{objs: benchCluster(500, false)}
+	file := mustEncode(t, &c.encoder, c.input())
+	if _, err := decodeInput(bytes.NewReader(file), "node1"); err != nil {
+		t.Fatalf("the complete file does not load: %v", err)
+	}
+	for key, lost := range c.encoder.chunks {
+		truncated, _, _ := bytes.Cut(file, lost.stream)
+		if _, err := decodeInput(bytes.NewReader(truncated), "node1"); err == nil {
+			t.Errorf("the file loads although it ends before Service %s", key)
+		}
+	}
+}
