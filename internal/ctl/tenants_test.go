@@ -344,7 +344,9 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 		Reservations:      c.Reservations,
 	})
 	status.New(view)
-	ui.New().Show(view, "")
+	if err := ui.New().Show(view, ""); err != nil {
+		tb.Fatal(err)
+	}
 	if err := explain.Service(io.Discard, view, model.ServiceKey{Namespace: "shop", Name: c.svc.Name}, nil); err != nil {
 		tb.Fatal(err)
 	}

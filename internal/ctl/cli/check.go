@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/check"
 	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
@@ -37,7 +36,13 @@ func checkCommand(s *source) *cobra.Command {
 		Example:           checkExample,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
-		RunE:              checkRunner(s, &output),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			key, err := s.optionalServiceKey(args)
+			if err != nil {
+				return err
+			}
+			return runCheck(cmd, s, key, output)
+		},
 	}
 	s.addFromFlag(cmd)
 	s.addAllNamespacesFlag(cmd)
@@ -45,19 +50,21 @@ func checkCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-// checkRunner returns the function that runs heraldctl check. It reads output only when it runs.
-func checkRunner(s *source, output *render.Format) func(*cobra.Command, []string) error {
-	return s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
-		checks, err := check.Run(cmd.Context(), v, netcheck.Host{}, s.namespaceFilter(), key)
-		if err != nil {
-			return err
-		}
-		if err := check.Print(cmd.OutOrStdout(), checks, *output); err != nil {
-			return err
-		}
-		if slices.ContainsFunc(checks, func(c check.Check) bool { return c.Failed }) {
-			return program.Exit(exitProblems)
-		}
-		return nil
-	})
+// runCheck tests the given Service, or all Services if key is zero, and prints the results.
+func runCheck(cmd *cobra.Command, s *source, key model.ServiceKey, output render.Format) error {
+	v, err := s.view(cmd, key)
+	if err != nil {
+		return err
+	}
+	checks, err := check.Run(cmd.Context(), v, netcheck.Host{}, s.namespaceFilter(), key)
+	if err != nil {
+		return err
+	}
+	if err := check.Print(cmd.OutOrStdout(), checks, output); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(checks, func(c check.Check) bool { return c.Failed }) {
+		return program.Exit(exitProblems)
+	}
+	return nil
 }

@@ -174,8 +174,7 @@ func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, pl
 		fmt.Fprintln(installer.Out)
 		_ = explainService(cmd, d.source, key.String()) // best effort
 		fmt.Fprintln(installer.Out)
-		runCheck := checkRunner(d.source, &render.Format{})
-		_ = runCheck(cmd, []string{key.String()})
+		_ = runCheck(cmd, d.source, key, render.Format{})
 	})
 	if errors.Is(err, install.ErrUnreachable) {
 		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable (see above).")

@@ -176,17 +176,23 @@ func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
 	return model.ServiceKey{Namespace: namespace, Name: name}, nil
 }
 
+// optionalServiceKey parses the first argument as serviceKey does. Without arguments, it returns the zero key.
+func (s *source) optionalServiceKey(args []string) (model.ServiceKey, error) {
+	if len(args) == 0 {
+		return model.ServiceKey{}, nil
+	}
+	return s.serviceKey(args[0])
+}
+
 // withView turns run into the RunE function of a command that shows the cluster or a dump. key is the Service that the
 // first argument names, or zero if there are no arguments.
 func (s *source) withView(
 	run func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error,
 ) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) (err error) {
-		var key model.ServiceKey
-		if len(args) > 0 {
-			if key, err = s.serviceKey(args[0]); err != nil {
-				return err
-			}
+	return func(cmd *cobra.Command, args []string) error {
+		key, err := s.optionalServiceKey(args)
+		if err != nil {
+			return err
 		}
 		v, err := s.view(cmd, key)
 		if err != nil {

@@ -82,8 +82,7 @@ func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 		if err != nil {
 			return err
 		}
-		server.Show(ctl.NewView(c), "")
-		return nil
+		return server.Show(ctl.NewView(c), "")
 	}
 	cfg, err := s.restConfig()
 	if err != nil {
@@ -132,7 +131,9 @@ func (u *updater) read() error {
 func (u *updater) run(ctx context.Context) {
 	readError := ""
 	for {
-		u.server.Show(u.view, readError)
+		if err := u.server.Show(u.view, readError); err != nil {
+			panic("heraldctl: " + err.Error()) // an overview can always be encoded
+		}
 		if !sleep.For(ctx, redrawPauseFactor*time.Since(u.readStarted)) {
 			return
 		}

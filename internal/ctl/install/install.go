@@ -368,7 +368,10 @@ func (in *Installer) awaitRollout(ctx context.Context, p *Plan) error {
 		}
 		return pending, nil
 	})
-	if err != nil && holdup.Blocked { // a rollback would be blocked too
+	if err == nil {
+		return nil
+	}
+	if holdup.Blocked { // a rollback would be blocked too
 		return fmt.Errorf("%w\n%s", err, holdup.Text)
 	}
 	err = in.explainTimeout(ctx, err, map[string]string{"app.kubernetes.io/instance": in.Helm.Release})

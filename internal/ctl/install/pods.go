@@ -111,7 +111,10 @@ func (c *Cluster) inspectNodes(ctx context.Context, w *workloads) (preflight.Rep
 	}
 	reports := preflight.Reports{}
 	err = poll.Until(ctx, c.Timeout, func() (string, error) { return c.collectReports(ctx, set, reports) })
-	return reports, c.explainTimeout(ctx, err, pod.Labels)
+	if err != nil {
+		return nil, c.explainTimeout(ctx, err, pod.Labels)
+	}
+	return reports, nil
 }
 
 // explainRejection adds advice if Pod Security admission may be what forbids a speaker Pod.
@@ -269,7 +272,10 @@ func (c *Cluster) runPod(ctx context.Context, pod *corev1.Pod) (message string, 
 		}
 		return pending, err
 	})
-	return message, c.explainTimeout(ctx, err, pod.Labels)
+	if err != nil {
+		return "", c.explainTimeout(ctx, err, pod.Labels)
+	}
+	return message, nil
 }
 
 // outcome returns the termination message of a Pod's first container, or an error if that cannot start or has failed.

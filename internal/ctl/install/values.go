@@ -43,7 +43,9 @@ func parsePools(values []byte) (ranges []poolRange, createsPool bool, err error)
 	if err := ValidateAddresses(splitList(v.Addresses)); err != nil {
 		return nil, false, fmt.Errorf("addresses: %w", err)
 	}
-	ranges, _ = parseRanges(splitList(v.Addresses), true) // validated above
+	if ranges, err = parseRanges(splitList(v.Addresses), true); err != nil {
+		return nil, false, fmt.Errorf("addresses: %w", err)
+	}
 	onlyL2 := len(v.L2Advertisements) > 0 && len(v.BGPAdvertisements) == 0
 	for i, pool := range v.Pools {
 		more, err := parseRanges(pool.Spec.Addresses, onlyL2)

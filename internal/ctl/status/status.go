@@ -117,37 +117,42 @@ const (
 	kindControlPlane = "control plane"
 )
 
-// whole starts a Finding about a kind as a whole, such as "kube-proxy".
-func whole(kind string) Finding {
-	return Finding{About: kind, Kind: kind}
+// subject is what a Finding is about: its fields About, Kind, Name and Address.
+type subject struct {
+	about, kind, name string
+	address           netip.Addr
 }
 
-// named starts a Finding about one object, such as "Service shop/web".
-func named(kind, name string) Finding {
-	return Finding{About: kind + " " + name, Kind: kind, Name: name}
+// whole is the subject for a kind as a whole, such as "kube-proxy".
+func whole(kind string) subject {
+	return subject{about: kind, kind: kind}
 }
 
-// onNode starts a Finding about a component on one node, such as "speaker on node1".
-func onNode(kind, node string) Finding {
-	return Finding{About: kind + " on " + render.OrDash(node), Kind: kind, Name: node}
+// named is the subject for one object, such as "Service shop/web".
+func named(kind, name string) subject {
+	return subject{about: kind + " " + name, kind: kind, name: name}
 }
 
-// with completes a Finding that has only its subject.
-func (f Finding) with(code reason.Code, text string) Finding {
-	f.Reason = code
-	f.Text = text
-	f.Fix = ctl.FixOf(code)
-	return f
+// onNode is the subject for a component on one node, such as "speaker on node1".
+func onNode(kind, node string) subject {
+	return subject{about: kind + " on " + render.OrDash(node), kind: kind, name: node}
+}
+
+func newFinding(of subject, code reason.Code, text string) Finding {
+	return Finding{
+		About: of.about, Kind: of.kind, Name: of.name, Address: of.address,
+		Reason: code, Text: text, Fix: ctl.FixOf(code),
+	}
 }
 
 // problem adds a problem. The code may be empty.
-func (s *Status) problem(about Finding, code reason.Code, format string, args ...any) {
-	s.Problems = append(s.Problems, about.with(code, fmt.Sprintf(format, args...)))
+func (s *Status) problem(of subject, code reason.Code, format string, args ...any) {
+	s.Problems = append(s.Problems, newFinding(of, code, fmt.Sprintf(format, args...)))
 }
 
 // warning adds a warning. The code may be empty.
-func (s *Status) warning(about Finding, code reason.Code, format string, args ...any) {
-	s.Warnings = append(s.Warnings, about.with(code, fmt.Sprintf(format, args...)))
+func (s *Status) warning(of subject, code reason.Code, format string, args ...any) {
+	s.Warnings = append(s.Warnings, newFinding(of, code, fmt.Sprintf(format, args...)))
 }
 
 // New checks the whole cluster.
@@ -367,7 +372,7 @@ func (s *Status) checkSessions(v *ctl.View) {
 				s.warning(about, "", "%s. Nothing uses this BGPPeer: delete it, or use it in a BGPAdvertisement", text)
 				continue
 			}
-			f := about.with(reason.NoSession, text)
+			f := newFinding(about, reason.NoSession, text)
 			f.Fix = bgp.SessionFix(v, model.NodeName(session.Node))
 			s.Problems = append(s.Problems, f)
 			continue
@@ -426,8 +431,8 @@ func (s *Status) checkParts(v *ctl.View, key model.ServiceKey) (reachable bool) 
 		reachable = false
 		about := named(kindService, key.String())
 		if p.ID.IP.IsValid() {
-			about.Address = p.ID.IP
-			about.About += " at " + p.ID.IP.String()
+			about.address = p.ID.IP
+			about.about += " at " + p.ID.IP.String()
 		}
 		s.problem(about, why.Code, "%s", why.Text)
 	}
@@ -444,8 +449,13 @@ func (s *Status) checkPools(v *ctl.View) {
 		p := &v.IPAM.Pools[i]
 		fill := PoolFill{Name: p.Name, IPv4: fillOf(p.IPv4), IPv6: fillOf(p.IPv6)}
 		s.Pools = append(s.Pools, fill)
-		isExempt := func(x model.Pool) bool { return x.Name == p.Name && mayBeFull(v, &x) }
-		if (fill.IPv4.nearlyFull() || fill.IPv6.nearlyFull()) && !slices.ContainsFunc(v.Snapshot.Pools, isExempt) {
+		if slices.ContainsFunc(v.Snapshot.Pools, func(x model.Pool) bool { return x.Name == p.Name && x.Frozen }) {
+			continue // it assigns no IPs, and has a finding of its own
+		}
+		if listsOnlyNodeIPs(v, p.Name) {
+			continue // it is meant to be full
+		}
+		if fill.IPv4.nearlyFull() || fill.IPv6.nearlyFull() {
 			nearlyFull = append(nearlyFull, fill)
 		}
 	}
@@ -478,10 +488,10 @@ func (s *Status) checkStrayPools(v *ctl.View) {
 	}
 }
 
-// mayBeFull reports whether a full pool needs no warning. A frozen pool assigns no IPs, and has a finding of its own.
-// A pool that consists of the nodes' own IPs is meant to be full.
-func mayBeFull(v *ctl.View, p *model.Pool) bool {
+// listsOnlyNodeIPs reports whether a pool consists of the nodes' own IPs.
+func listsOnlyNodeIPs(v *ctl.View, pool string) bool {
 	isOther := func(r model.Range) bool { return !v.Snapshot.IsNodeIP(r) }
-	onlyNodeIPs := len(p.Ranges) > 0 && !slices.ContainsFunc(p.Ranges, isOther)
-	return p.Frozen || onlyNodeIPs
+	return slices.ContainsFunc(v.Snapshot.Pools, func(p model.Pool) bool {
+		return p.Name == pool && len(p.Ranges) > 0 && !slices.ContainsFunc(p.Ranges, isOther)
+	})
 }

@@ -32,8 +32,8 @@ type overview struct {
 const maxDrawnNodes = 100
 
 // newOverview collects everything that the web UI shows.
-func newOverview(v *ctl.View) overview {
-	list, _ := addresses.List(v, addresses.Filter{}) // it fails only if the filter names a pool
+func newOverview(v *ctl.View) (overview, error) {
+	list, err := addresses.List(v, addresses.Filter{})
 	o := overview{
 		Status:      status.New(v),
 		Addresses:   list,
@@ -64,7 +64,7 @@ func newOverview(v *ctl.View) overview {
 		svc := &v.Snapshot.Services[i]
 		o.Pods[svc.Key.String()] = endpointsByNode(svc)
 	}
-	return o
+	return o, err
 }
 
 // endpointsByNode counts the serving endpoints of a Service on each node that has any.

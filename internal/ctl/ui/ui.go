@@ -62,10 +62,14 @@ func (s *Server) Path() string { return "/" + s.token + "/" }
 
 // Show sends a view to all open pages, unless they show the same already. If readError is not empty, the pages warn
 // with it that the view may be out of date.
-func (s *Server) Show(v *ctl.View, readError string) {
-	data, err := json.Marshal(update{overview: newOverview(v), ReadError: readError})
+func (s *Server) Show(v *ctl.View, readError string) error {
+	o, err := newOverview(v)
 	if err != nil {
-		panic("ui: " + err.Error()) // an overview can always be encoded
+		return err
+	}
+	data, err := json.Marshal(update{overview: o, ReadError: readError})
+	if err != nil {
+		return fmt.Errorf("encode the overview: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,6 +79,7 @@ func (s *Server) Show(v *ctl.View, readError string) {
 		close(s.changed)
 		s.changed = make(chan struct{})
 	}
+	return nil
 }
 
 // Serve answers requests until ctx ends, and then returns nil.
