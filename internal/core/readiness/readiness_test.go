@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/heraldlb/herald/internal/core/readiness"
 )
 
@@ -194,5 +196,26 @@ func TestCiliumAfterBoot(t *testing.T) {
 		if got := now.Sub(boot); got != tt.wantWait {
 			t.Errorf("%s: waited %v, want %v", name, got, tt.wantWait)
 		}
+	}
+}
+
+// TestStepKeepsEarlierState checks that a Step does not modify a State that other goroutines may still be reading.
+func TestStepKeepsEarlierState(t *testing.T) {
+	t.Parallel()
+	oldVIP := netip.MustParseAddr("192.0.2.1")
+	newVIP := netip.MustParseAddr("2001:db8::1")
+	node := readiness.Node{HasRules: true}
+	now := time.Unix(1, 0)
+	var gate readiness.Gate
+	gate.ServedElsewhere = func(netip.Addr) bool { return false }
+
+	first, _ := gate.Step(now, map[netip.Addr]uint16{oldVIP: 0}, node)
+	second, _ := gate.Step(now.Add(time.Second), map[netip.Addr]uint16{newVIP: 0}, node)
+
+	if diff := cmp.Diff(map[netip.Addr]bool{oldVIP: true}, first.Open); diff != "" {
+		t.Errorf("first state (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(map[netip.Addr]bool{newVIP: true}, second.Open); diff != "" {
+		t.Errorf("second state (-want +got):\n%s", diff)
 	}
 }

@@ -169,6 +169,11 @@ func checkCreatedL2Status(t *testing.T, w status.Write) {
 func TestSpeakerL2Status(t *testing.T) {
 	t.Parallel()
 	type names struct{ Create, Delete []string }
+	mislabeled := func(label string) []*v1beta1.ServiceL2Status {
+		s := l2Status("a", "node1", "web", "pod-1", "eth0")
+		s.Labels[label] = "other"
+		return []*v1beta1.ServiceL2Status{s}
+	}
 	tests := []struct {
 		name       string
 		have       []*v1beta1.ServiceL2Status
@@ -185,6 +190,10 @@ func TestSpeakerL2Status(t *testing.T) {
 		{"left by an earlier Pod of this node", []*v1beta1.ServiceL2Status{
 			l2Status("a", "node1", "web", "pod-0", "eth0"),
 		}, []string{"eth0"},
+			names{Create: []string{"web"}, Delete: []string{"a"}}},
+		{"labeled with another name", mislabeled(api.LabelServiceName), []string{"eth0"},
+			names{Create: []string{"web"}, Delete: []string{"a"}}},
+		{"labeled with another namespace", mislabeled(api.LabelServiceNamespace), []string{"eth0"},
 			names{Create: []string{"web"}, Delete: []string{"a"}}},
 		{"one too many", []*v1beta1.ServiceL2Status{
 			l2Status("b", "node1", "web", "pod-1", "eth0"), l2Status("a", "node1", "web", "pod-1", "eth0"),
@@ -221,6 +230,18 @@ func TestSpeakerL2Status(t *testing.T) {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+// TestL2StatusWithEmptyList checks that a report is not recreated forever because the API server omits an empty list.
+func TestL2StatusWithEmptyList(t *testing.T) {
+	t.Parallel()
+	stored := l2Status("a", "node1", "web", "pod-1")
+	report := stored.Status
+	report.Interfaces = []v1beta1.InterfaceInfo{}
+	writes := status.L2Statuses(node1, []*v1beta1.ServiceL2Status{stored}, []v1beta1.ServiceL2StatusStatus{report})
+	if len(writes) > 0 {
+		t.Errorf("got %d writes, want none", len(writes))
 	}
 }
 
