@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -211,10 +210,16 @@ func (s *Supervisor) state(ctx context.Context, place string) string {
 	return strings.Join(slices.Sorted(strings.Lines(string(out))), "")
 }
 
+// baselineHosts returns the hosts that outlast a reset. The nodes come first, because rebooting one also restores its
+// switch ports: a port has no carrier while the node's NIC is down.
+func (s *Supervisor) baselineHosts() []string {
+	return append(s.nodeNames(), lanName, s.plan.cp.name, s.plan.gateway.name)
+}
+
 // recordBaseline notes the state of all hosts, before anything runs on them.
 func (s *Supervisor) recordBaseline(ctx context.Context) error {
 	s.baseline = map[string]string{}
-	for _, place := range append(s.nodeNames(), lanName, s.plan.cp.name, s.plan.gateway.name) {
+	for _, place := range s.baselineHosts() {
 		s.baseline[place] = s.state(ctx, place)
 	}
 	return nil
@@ -222,7 +227,7 @@ func (s *Supervisor) recordBaseline(ctx context.Context) error {
 
 // checkBaseline fails unless every host matches its baseline. It first reboots any node that does not.
 func (s *Supervisor) checkBaseline(ctx context.Context) error {
-	for _, place := range slices.Sorted(maps.Keys(s.baseline)) {
+	for _, place := range s.baselineHosts() {
 		err := s.awaitBaseline(ctx, place)
 		if n := s.nodes[place]; err != nil && n != nil {
 			s.log.Info("reboot", "why", err)
