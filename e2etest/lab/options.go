@@ -76,7 +76,7 @@ type Options struct {
 	// Manifests, if set, are applied instead of the chart: files, or directories with or without kustomization.yaml.
 	Manifests []string
 	// Images maps image names, ignoring registry host and tag, to a binary to package or to a .tar archive of images.
-	// By default, heraldlb/controller and heraldlb/speaker use the binaries in bin/.
+	// By default, the chart's controller and speaker images use the binaries in bin/.
 	Images map[string]string
 
 	// Keep leaves the lab running when this process ends: Detach is called for it once it is up.

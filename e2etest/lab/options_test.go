@@ -142,12 +142,36 @@ func TestListSkipsStaleLabs(t *testing.T) {
 	}
 }
 
+func TestImagesAreNamedAsInTheChart(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	chart := filepath.Join(root, "charts", "herald")
+	if err := os.MkdirAll(chart, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	values := "speaker:\n  image:\n    repository: registry.example.com/team/lb/speaker\n"
+	if err := os.WriteFile(filepath.Join(chart, "values.yaml"), []byte(values), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o := Options{Root: root, Images: map[string]string{"team/lb/speaker": "/other/speaker"}}
+	if err := o.complete(); err == nil {
+		t.Error("no program is missing in an empty directory")
+	}
+	want := map[string]string{
+		"team/lb/controller": filepath.Join(root, "bin", "controller"),
+		"team/lb/speaker":    "/other/speaker",
+	}
+	if diff := cmp.Diff(want, o.Images); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 // TestCheckFilesNamesTargets checks that error messages suggest make targets that exist.
 func TestCheckFilesNamesTargets(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	o := Options{Root: root, Kubernetes: "/nowhere", Images: map[string]string{
-		"heraldlb/speaker": filepath.Join(root, "bin", "speaker"), "other/speaker": "/nowhere/speaker",
+		"example/speaker": filepath.Join(root, "bin", "speaker"), "other/speaker": "/nowhere/speaker",
 	}, NoInstall: true}
 	want := strings.Join([]string{
 		"/nowhere/etcd is missing: make bin/kubernetes",

@@ -26,6 +26,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 	"github.com/heraldlb/herald/e2etest/internal/cgroup"
+	"github.com/heraldlb/herald/e2etest/internal/registry"
 	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
@@ -187,13 +188,17 @@ func (o *Options) complete() error {
 	}
 	o.Chart = cmp.Or(o.Chart, filepath.Join(o.Root, "charts", "herald"))
 	o.Kubernetes = cmp.Or(o.Kubernetes, filepath.Join(o.Root, "bin", "kubernetes"))
+	chartRegistry, err := repo.Registry(o.Root)
+	if err != nil {
+		return err
+	}
 	images := map[string]string{}
 	for _, name := range []string{"controller", "speaker"} {
 		program := filepath.Join(o.Root, "bin", name)
 		_, err := os.Stat(program)
 		// Only the chart is sure to need them.
 		if installsChart := !o.NoInstall && len(o.Manifests) == 0; err == nil || installsChart {
-			images["heraldlb/"+name] = program
+			images[registry.Name(chartRegistry+"/"+name)] = program
 		}
 	}
 	maps.Copy(images, o.Images)

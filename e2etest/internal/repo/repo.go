@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
+
+var speakerImage = regexp.MustCompile(`(?m)^ +repository: (\S+)/speaker$`)
 
 // Root returns the absolute path of the repository root. It searches upward from the working directory, and then from
 // the executable. It cannot use runtime.Caller, because -trimpath strips source paths.
@@ -40,4 +43,28 @@ func Path(elem ...string) string {
 		panic(err)
 	}
 	return filepath.Join(root, filepath.Join(elem...))
+}
+
+// Registry returns the host and path that precede /controller and /speaker in the default values of the chart in root.
+func Registry(root string) (string, error) {
+	file := filepath.Join(root, "charts", "herald", "values.yaml")
+	values, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("read the chart's image names: %w", err)
+	}
+	match := speakerImage.FindSubmatch(values)
+	if match == nil {
+		return "", fmt.Errorf("%s lacks speaker.image.repository", file)
+	}
+	return string(match[1]), nil
+}
+
+// Image returns the chart's default image for "controller" or "speaker", without a tag. Like Path, it is meant for
+// tests, and panics on failure.
+func Image(component string) string {
+	registry, err := Registry(Path())
+	if err != nil {
+		panic(err)
+	}
+	return registry + "/" + component
 }

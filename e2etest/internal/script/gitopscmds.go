@@ -14,6 +14,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/registry"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,6 +25,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"github.com/heraldlb/herald/e2etest/internal/markdown"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 func gitopsCommands() map[string]command {
@@ -117,11 +119,19 @@ func (s *session) serveRegistry(certFile string) error {
 func pushChart(ctx context.Context, s *session, args []string) (string, error) {
 	const script = `
 		certificate=$1
-		shift
+		destination=$2
+		shift 2
 		dir=$(mktemp -d -p "$(dirname "$certificate")")
 		helm package --destination="$dir" "$@"
-		helm push --ca-file="$certificate" "$dir"/*.tgz oci://` + registryAddress + `/heraldlb/charts`
-	return s.exec(ctx, "cp", append([]string{"sh", "-ec", script, "sh", s.registryCertFile()}, args...)...)
+		helm push --ca-file="$certificate" "$dir"/*.tgz "$destination"`
+	chartRegistry, err := repo.Registry(s.opts.Root)
+	if err != nil {
+		return "", err
+	}
+	_, path, _ := strings.Cut(chartRegistry, "/")
+	destination := "oci://" + registryAddress + "/" + path + "/charts"
+	argv := []string{"sh", "-ec", script, "sh", s.registryCertFile(), destination}
+	return s.exec(ctx, "cp", append(argv, args...)...)
 }
 
 func commit(ctx context.Context, s *session, _ []string) (string, error) {

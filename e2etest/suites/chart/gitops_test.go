@@ -14,6 +14,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/heraldlb/herald/e2etest/internal/registry"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // copyChart copies the chart to a subdirectory of a new directory, writes files there, and returns the directory.
@@ -53,7 +56,7 @@ herald:
 	for _, program := range []string{"helm3", "helm"} {
 		objs := template(t, program, "rel", parent)
 		controller, speaker := pods(t, objs)
-		pinned := "mirror.example.com:5000/ghcr/heraldlb/controller:v1@" + digest
+		pinned := "mirror.example.com:5000/ghcr/" + registry.Name(repo.Image("controller")) + ":v1@" + digest
 		want := []string{pinned, "mirror.example.com:5000/ghcr/team/speaker:v2"}
 		got := []string{controller.Containers[0].Image, speaker.Containers[0].Image}
 		if diff := cmp.Diff(want, got); diff != "" {

@@ -11,6 +11,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 func warningsOf(t *testing.T, objs objects) string {
@@ -37,7 +39,7 @@ func TestMetalLBDefaults(t *testing.T) {
 		for _, flags := range [][]string{older, newer} {
 			controller, speaker := pods(t, template(t, program, append([]string{"rel", chart}, flags...)...))
 			for _, c := range slices.Concat(controller.Containers, speaker.Containers) {
-				if !strings.HasPrefix(c.Image, "ghcr.io/heraldlb/"+c.Name+":") {
+				if !strings.HasPrefix(c.Image, repo.Image(c.Name)+":") {
 					t.Errorf("%s: the %s image is %s", program, c.Name, c.Image)
 				}
 			}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/labtest"
+	"github.com/heraldlb/herald/e2etest/internal/registry"
 	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -224,7 +225,15 @@ func options(name, dir string, progress io.Writer) lab.Options {
 	images := repo.Path("bin", "images-"+runtime.GOARCH+".tar")
 	return lab.Options{
 		Name: name, Nodes: 1, StateDir: dir, Progress: progress,
-		Images: map[string]string{"heraldlb/controller": images, "heraldlb/speaker": images},
+		Images: heraldImages(images),
+	}
+}
+
+// heraldImages returns the lab's Images option that serves both of the chart's images from one file.
+func heraldImages(file string) map[string]string {
+	return map[string]string{
+		registry.Name(repo.Image("controller")): file,
+		registry.Name(repo.Image("speaker")):    file,
 	}
 }
 

@@ -27,7 +27,7 @@ func TestWithoutRegistry(t *testing.T) {
 	wrong := repo.Path("bin/podhelper")
 	u := newTutorial(t, lab.Options{
 		Nodes:  1,
-		Images: map[string]string{"heraldlb/controller": wrong, "heraldlb/speaker": wrong},
+		Images: heraldImages(wrong),
 	})
 	setup := `cd bin; PATH=$PWD/containerd/usr/bin:$PATH; sudo() { "${@/amd64/` + runtime.GOARCH + `}"; }`
 	if out, err := u.shell("node1").run(setup); err != nil {

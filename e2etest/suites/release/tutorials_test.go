@@ -148,7 +148,7 @@ func compareOutput(want markdown.Block, out string) error {
 
 // helmWithLocalChart replaces the published chart with the one in this source tree. Helm ignores --version for a
 // directory. The lab's registry already serves the local binaries under the published image names.
-const helmWithLocalChart = `helm() { command helm "${@/#oci:\/\/ghcr.io\/heraldlb\//}"; }`
+const helmWithLocalChart = `helm() { command helm "${@/#oci:*\/herald/charts/herald}"; }`
 
 // shell returns the shell on a host of the lab, and starts it on first use.
 func (u tutorial) shell(host string) *shell {

@@ -317,7 +317,7 @@ spec: {containers: [{name: speaker, image: %s}]}
 	}{
 		{"metallb", "mirror.example/speaker", true},
 		{"lb", "quay.io/metallb/speaker", true},
-		{"metallb", "ghcr.io/heraldlb/speaker", false},
+		{"metallb", "mirror.example/herald/speaker", false},
 		{"herald", "mirror.example/metallb/speaker", false},
 	} {
 		server := ctltest.NewServer(t, fmt.Sprintf(pod, tc.name, tc.image))
