@@ -116,7 +116,7 @@ RELEASE_DIR ?= bin/release
 RELEASE_TOOL = bin/release-tool --version "$(VERSION)" --registry "$(REGISTRY)" --platforms "$(PLATFORMS)" \
 	--ko-flags "$(KO_FLAGS)" $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)
 
-.PHONY: images release release-docs
+.PHONY: images release release-docs move
 images: bin/release-tool bin/ko ## Build the images, and push them if REGISTRY is set
 	@$(RELEASE_TOOL) images
 
@@ -127,6 +127,9 @@ release: $(if $(filter 1,$(ALLOW_VULNERABLE_GO)),,vuln-go) release-tools ## Publ
 
 release-docs: bin/release-tool
 	@$(RELEASE_TOOL) docs
+
+move: bin/release-tool
+	@$(RELEASE_TOOL) --repository "$(REPOSITORY)" move
 
 # A URL, or "module" to read golang.org/x/vulndb through the Go module proxy, which can be a few days behind.
 VULNDB ?= https://vuln.go.dev

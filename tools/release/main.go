@@ -6,6 +6,7 @@
 //	release [flags] images    pushes REGISTRY/{controller,speaker}:VERSION, or writes OUT/images-ARCH.tar
 //	release [flags] publish   pushes the images and the chart, and writes the release's files to OUT
 //	release [flags] docs      points the documentation and the chart at the release
+//	release [flags] move      points the whole source tree at another GitHub repository and registry
 //	release [flags] rootfs    writes the base image's files to OUT, for the Dockerfile
 package main
 
@@ -99,9 +100,11 @@ func run(ctx context.Context, args []string) error {
 		return makeRelease(ctx, o)
 	case "docs":
 		return updateDocs(ctx, o)
+	case "move":
+		return move(ctx, o)
 	case "rootfs":
 		return writeRootFS(ctx, o)
 	default:
-		return fmt.Errorf("unknown command %q: use images, publish, docs or rootfs, after all flags", command)
+		return fmt.Errorf("unknown command %q: use images, publish, docs, move or rootfs, after all flags", command)
 	}
 }

@@ -58,6 +58,8 @@ func TestInvalidArguments(t *testing.T) {
 	for args, want := range map[string]string{
 		"--platforms=linux/386 images":                               "unknown platform",
 		"--platforms=darwin/arm64 images":                            "add a Linux platform",
+		"--repository=acme move":                                     "set REPOSITORY",
+		"--repository=acme/lb --registry=quay.io move":               "a host and path",
 		"--version=1.2 publish":                                      "use a version such as",
 		"--version=v1.2.3 publish":                                   "set REGISTRY",
 		"--version=v1.2.3 --registry=127.0.0.1:1/lb --out=. publish": "is not empty",

@@ -114,23 +114,33 @@ func updateDocs(ctx context.Context, o options) error {
 		// The default registry of heraldctl, and of the tests, must match the chart's.
 		{"charts/*.go cmd internal e2etest", s.replaceRegistry},
 	} {
-		listTextFiles := strings.Fields("git grep -Ilz . -- " + group.pathspecs)
-		names, err := o.output(ctx, nil, listTextFiles...)
+		edited, err := editFiles(ctx, o, group.pathspecs, group.rewrite)
 		if err != nil {
 			return err
 		}
-		for name := range strings.SplitSeq(strings.TrimSuffix(names, "\x00"), "\x00") {
-			edited, err := edit(filepath.Join(o.source, name), group.rewrite)
-			if err != nil {
-				return err
-			}
-			if edited {
-				changed++
-			}
-		}
+		changed += edited
 	}
 	fmt.Printf("updated %d files to refer to %s in %s; see git diff\n", changed, o.version, s.to.registry)
 	return nil
+}
+
+// editFiles rewrites the tracked text files that match Git's pathspecs, and returns how many changed.
+func editFiles(ctx context.Context, o options, pathspecs string, rewrite func(string) string) (changed int, err error) {
+	listTextFiles := strings.Fields("git grep -Ilz . -- " + pathspecs)
+	names, err := o.output(ctx, nil, listTextFiles...)
+	if err != nil {
+		return 0, err
+	}
+	for name := range strings.SplitSeq(strings.TrimSuffix(names, "\x00"), "\x00") {
+		edited, err := edit(filepath.Join(o.source, name), rewrite)
+		if err != nil {
+			return changed, err
+		}
+		if edited {
+			changed++
+		}
+	}
+	return changed, nil
 }
 
 func edit(path string, rewrite func(string) string) (changed bool, err error) {
