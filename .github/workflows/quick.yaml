@@ -17,7 +17,7 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with:
-          go-version: 1.26.x
+          go-version-file: .github/go-version
           # Listing this file gives the job its own cache key. The release builds cache different packages.
           cache-dependency-path: |
             **/go.sum

@@ -15,13 +15,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.command && 330 || 120 }}
     # The tests need Debian, but a job with "container:" cannot prepare its host, so a step starts the container.
-    env:
-      IMAGE: golang:1.26-bookworm
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           fetch-depth: 0 # the previous release is built from the history
           persist-credentials: false
+      - name: Choose the container image
+        run: echo "IMAGE=golang:$(cat .github/go-version)-bookworm" >>"$GITHUB_ENV"
       - name: Prepare and check the host's kernel
         run: sudo tools/check/host.sh --fix
       - name: Free disk space # GitHub only guarantees 14 GB
