@@ -48,6 +48,12 @@ func (c conditions) failsOverQuickly(m *sim.Meter) bool {
 	return c.oneOrdinaryFault() && !c.effects.has(onlySends) && !m.OwnerLackedIP && m.Subnet != sim.Second
 }
 
+// ownersCanMeet reports whether two nodes that reach the clients of a VIP also reach each other. On the second segment,
+// that does not hold for a node that is off the LAN. It yields to a backup, but not if there is another fault.
+func (c conditions) ownersCanMeet(m *sim.Meter) bool {
+	return !c.effects.has(partitioned|firewalled) && (m.Subnet != sim.Second || c.faults == 1)
+}
+
 // sharesSubnet reports whether a VIP is in the subnet of the nodes' IPs, and its owners have had theirs. A node that
 // loses its IP while its speaker is down can keep its VIPs for election.Config.ProxyTimeout.
 func sharesSubnet(m *sim.Meter) bool { return m.Subnet == sim.LAN && !m.OwnerLackedIP }
@@ -72,7 +78,7 @@ func guarantees() []guarantee {
 		bound:   3 * time.Second,
 	}, {
 		name:    "two owners without a partition or a firewall",
-		premise: func(c conditions, _ *sim.Meter) bool { return !c.effects.has(partitioned | firewalled) },
+		premise: conditions.ownersCanMeet,
 		measure: func(m *sim.Meter) time.Duration { return m.TwoOwners.Longest },
 		bound:   3 * time.Second,
 	}, {

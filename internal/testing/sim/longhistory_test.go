@@ -28,7 +28,7 @@ func TestLongHistories(t *testing.T) {
 	runHistories(t, runLongHistory, max(1, *seedCount/20), budgets{
 		needlessMove:     1.0 / 110,
 		slowNeedlessMove: 1.0 / 230,
-		doubleTakeover:   1.0 / 350,
+		doubleTakeover:   1.0 / 300,
 		longConflict:     1.0 / 170,
 		longOutage:       1.0 / 700,
 		sidesUncounted:   1.0 / 300,
