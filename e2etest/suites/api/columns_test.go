@@ -116,9 +116,9 @@ func (s suite) columns(t *testing.T) {
 		{
 			`{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: n1-r}}`,
 			`{node: n1, peer: r, peerAddress: 192.0.2.1, state: Established, since: "2026-01-02T03:04:05Z", ` +
-				`prefixesSent: 12, bfdState: Up, lastError: some text}`,
-			"Name, Node, Peer, State, Since, Prefixes, BFD | Address, Last Error",
-			"n1-r, n1, r, Established, *, 12, Up | 192.0.2.1, some text",
+				`prefixesSent: 12, holdTime: 9s, bfdState: Up, lastError: some text}`,
+			"Name, Node, Peer, State, Since, Prefixes, Hold, BFD | Address, Last Error",
+			"n1-r, n1, r, Established, *, 12, 9s, Up | 192.0.2.1, some text",
 		},
 	} {
 		u := object(t, c.manifest)
