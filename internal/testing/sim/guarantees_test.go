@@ -121,8 +121,7 @@ const (
 	worseThanMetalLB flaw = "clients are worse off than with MetalLB"
 	longOutage       flaw = "a VIP is unanswered for more than 6 s after the last change"
 	longConflict     flaw = "a VIP has two owners for more than 3 s"
-	smallerSideWins  flaw = "the smaller side wins a partition"
-	sidesUncounted   flaw = "the smaller side wins a short partition"
+	smallerSideWins  flaw = "the smaller side wins a short partition"
 	staleClient      flaw = "an idle client waits for the periodic announcement"
 )
 

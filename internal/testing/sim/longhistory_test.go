@@ -22,7 +22,7 @@ const (
 )
 
 // TestLongHistories is TestHistories with partitions, one-way faults and hung nodes, in clusters of up to 30 nodes.
-// It also checks that VIPs leave a hung node in time, and which side wins a partition.
+// It also checks that VIPs leave a hung node in time, and that the larger side wins a partition.
 func TestLongHistories(t *testing.T) {
 	t.Parallel()
 	runHistories(t, runLongHistory, max(1, *seedCount/20), budgets{
@@ -31,7 +31,7 @@ func TestLongHistories(t *testing.T) {
 		doubleTakeover:   1.0 / 300,
 		longConflict:     1.0 / 170,
 		longOutage:       1.0 / 700,
-		sidesUncounted:   1.0 / 300,
+		smallerSideWins:  1.0 / 300,
 		staleClient:      1.0 / 330,
 	})
 }
@@ -92,7 +92,7 @@ func (h *history) injectPartition(duration time.Duration) {
 	farSide := nodes[:1+h.rng.IntN(len(nodes)-1)]
 	farSide = slices.DeleteFunc(farSide, func(node model.NodeName) bool { return h.faulty[node] })
 	begin := h.Now()
-	h.After(duration, func() { h.checkWinner(farSide, begin) }) // before the ports work again
+	h.After(duration, func() { h.wantLargerSideToWin(farSide, begin) }) // before the ports work again
 	for _, node := range farSide {
 		f := failPort(losesLAN|losesMessages|partitioned, sim.LAN, sim.Partitioned)
 		h.begin(f, node, duration)
@@ -116,7 +116,7 @@ func (h *history) undisturbed(begin time.Duration) bool {
 }
 
 // endsPartition reports whether a VIP goes to a node that was on the far side of a partition which has just healed.
-// Both sides had an owner. If there was no other fault, checkWinner checks which of them stays.
+// Both sides had an owner. If there was no other fault, wantLargerSideToWin checks which of them stays.
 func (h *history) endsPartition(move sim.Move) bool {
 	return move.VIP != h.secondVIP && slices.ContainsFunc(h.incidents, func(i incident) bool {
 		reconnectedAt := h.extendedEnd(i, stopsLAN) // the switch may be down when the partition ends
@@ -126,9 +126,9 @@ func (h *history) endsPartition(move sim.Move) bool {
 	})
 }
 
-// checkWinner is called as a partition ends. It is a flaw if a VIP does not stay where the larger side has
-// it. That is more common if the speakers have had no time to count the sides.
-func (h *history) checkWinner(farSide nodeList, begin time.Duration) {
+// wantLargerSideToWin is called as a partition ends. It checks that the VIPs stay where the larger side has them.
+// If the speakers have had no time to count the sides, a VIP that does not is only a flaw.
+func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 	larger := h.allExcept(farSide...)
 	if len(larger) == len(farSide) {
 		return
@@ -136,10 +136,7 @@ func (h *history) checkWinner(farSide nodeList, begin time.Duration) {
 	if len(larger) < len(farSide) {
 		larger = farSide
 	}
-	flaw := smallerSideWins
-	if h.Now()-begin < h.countingTime() {
-		flaw = sidesUncounted
-	}
+	isShort := h.Now()-begin < h.countingTime()
 	before := h.AllAnswering()
 	h.After(settleTime, func() {
 		if !h.undisturbed(begin) {
@@ -150,7 +147,12 @@ func (h *history) checkWinner(farSide nodeList, begin time.Duration) {
 			if len(owners) == 0 || slices.Contains(owners, h.Owner(g.Key)) {
 				continue
 			}
-			h.outcome.noteFlaw(flaw, "%v is on %s instead of %v", g.Key, h.Owner(g.Key), owners)
+			text := fmt.Sprintf("at %v, %v is on %s, but the larger side had it on %v", h.Now(), g.Key, h.Owner(g.Key), owners)
+			if isShort {
+				h.outcome.noteFlaw(smallerSideWins, "%s", text)
+			} else {
+				h.fail("%s", text)
+			}
 		}
 	})
 }
