@@ -188,3 +188,15 @@ func TestHealthPortOfSharers(t *testing.T) {
 		}
 	}
 }
+
+// A node that has just booted waits for Cilium only if another one serves the oldest Service meanwhile.
+func TestLastResortDoesNotCover(t *testing.T) {
+	t.Parallel()
+	s := sharers(t, "local consents eps=n1", "local consents eps=n1,n2")
+	plan := announce.Plan(s, "")
+	for node, want := range map[model.NodeName]bool{"n1": true, "n2": false} {
+		if got := plan.MayBeServing(s.Services[0].Assigned[0], node); got != want {
+			t.Errorf("%s may be serving the VIP: %t, want %t", node, got, want)
+		}
+	}
+}

@@ -454,6 +454,19 @@ func TestSharedIPDepreferences(t *testing.T) {
 	}
 }
 
+// The route that is kept for a terminating Pod comes last, and outranks the one of a newer Service on the same IP.
+func TestKeptRouteKeepsItsRank(t *testing.T) {
+	t.Parallel()
+	s := cluster()
+	kept := announce.Plan(&s, self).BGP[0]
+	lastResort := kept
+	lastResort.Missing = announce.MissingOldest
+	desired := bgp.Plan(&s, self, []announce.Announcement{lastResort, kept}, bgp.Inputs{Secret: noSecret})
+	if diff := cmp.Diff([]string{"tor 198.51.100.1/32 pref=100"}, lines(desired)); diff != "" {
+		t.Errorf("routes (-want +got):\n%s", diff)
+	}
+}
+
 func randomCluster(r *rand.Rand) model.Snapshot {
 	s := cluster()
 	s.Peers = nil
