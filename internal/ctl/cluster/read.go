@@ -23,6 +23,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
@@ -241,6 +242,9 @@ func (r *reader) addPods() {
 // isMetalLB reports whether a Pod is MetalLB's, whose chart has the same component labels and container names. Users
 // can change both the name label and the image, so either one may tell.
 func isMetalLB(p *corev1.Pod, image string) bool {
+	if strings.HasPrefix(image, charts.DefaultRegistry+"/") {
+		return false
+	}
 	names := p.Labels["app.kubernetes.io/name"] + " " + image
 	return strings.Contains(names, "metallb") && !strings.Contains(names, "herald")
 }

@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
@@ -317,6 +318,7 @@ spec: {containers: [{name: speaker, image: %s}]}
 	}{
 		{"metallb", "mirror.example/speaker", true},
 		{"lb", "quay.io/metallb/speaker", true},
+		{"metallb", charts.Build{}.Image("speaker"), false},
 		{"metallb", "mirror.example/herald/speaker", false},
 		{"herald", "mirror.example/metallb/speaker", false},
 	} {
