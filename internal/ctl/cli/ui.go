@@ -132,7 +132,7 @@ func (u *updater) run(ctx context.Context) {
 	readError := ""
 	for {
 		if err := u.server.Show(u.view, readError); err != nil {
-			panic("heraldctl: " + err.Error()) // an overview can always be encoded
+			u.cmd.PrintErrln("Cannot update the page:", err)
 		}
 		if !sleep.For(ctx, redrawPauseFactor*time.Since(u.readStarted)) {
 			return

@@ -34,6 +34,9 @@ const maxDrawnNodes = 100
 // newOverview collects everything that the web UI shows.
 func newOverview(v *ctl.View) (overview, error) {
 	list, err := addresses.List(v, addresses.Filter{})
+	if err != nil {
+		return overview{}, err
+	}
 	o := overview{
 		Status:      status.New(v),
 		Addresses:   list,
@@ -64,7 +67,7 @@ func newOverview(v *ctl.View) (overview, error) {
 		svc := &v.Snapshot.Services[i]
 		o.Pods[svc.Key.String()] = endpointsByNode(svc)
 	}
-	return o, err
+	return o, nil
 }
 
 // endpointsByNode counts the serving endpoints of a Service on each node that has any.
