@@ -55,9 +55,11 @@ func TestMove(t *testing.T) {
 	if grep("-Fo", domain) != domainUses {
 		t.Errorf("the move changed the API domain, %s", domain)
 	}
-	// The owner is followed by a slash, which may be escaped, or ends the name of the registry.
-	owner, _, _ := strings.Cut(old.repository, "/")
-	stale := `(^|[^[:alnum:].-])` + owner + `\\?/|` + regexp.QuoteMeta(old.registry)
+	// The owner may be a common word, so it counts only before one of the project's names, or a variable or pattern
+	// that stands for one. The slash between them may be escaped.
+	owner, name, _ := strings.Cut(old.repository, "/")
+	published := `(` + regexp.QuoteMeta(name) + `|controller|speaker|charts|[$%{("*<[])`
+	stale := `(^|[^[:alnum:].-])` + owner + `\\?/` + published + `|` + regexp.QuoteMeta(old.registry)
 	if found := grep("-inE", stale); found != "" {
 		t.Errorf("a move does not update these lines; reword them or extend relocation:\n%s", found)
 	}
