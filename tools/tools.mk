@@ -148,6 +148,8 @@ bin/helm bin/gotestsum bin/kind: tools/go.mod tools/go.sum
 
 TOOL_golangci-lint := github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 TOOL_govulncheck := golang.org/x/vuln/cmd/govulncheck
+# govulncheck cannot load the standard library of a newer Go than the one that built it, so go build always checks it.
+bin/govulncheck: FORCE
 bin/golangci-lint bin/govulncheck: bin/%: tools/%/go.mod tools/%/go.sum
 	go build -C tools/$(@F) -trimpath -ldflags "-s -w" -o ../../$@ $(TOOL_$(@F))
 	@touch $@
