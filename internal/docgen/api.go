@@ -18,7 +18,7 @@ import (
 // kinds lists the fields of the CustomResourceDefinitions.
 func kinds() (string, error) {
 	const dir = root + "config/crd"
-	files, err := filepath.Glob(filepath.Join(dir, "*.io_*.yaml"))
+	files, err := filepath.Glob(filepath.Join(dir, "*_*.yaml"))
 	if err != nil || len(files) == 0 {
 		return "", cmp.Or(err, fmt.Errorf("no CustomResourceDefinition in %s", dir))
 	}

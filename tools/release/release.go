@@ -73,7 +73,7 @@ func (r *release) copy(from, name string) error {
 
 // addManifest adds the objects of config/default as one file.
 func (r *release) addManifest() error {
-	crds, err := fs.Glob(os.DirFS(r.source), "config/crd/*.io_*.yaml")
+	crds, err := fs.Glob(os.DirFS(r.source), "config/crd/*_*.yaml")
 	if err != nil {
 		return err
 	}

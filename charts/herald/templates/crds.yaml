@@ -7,7 +7,7 @@ Argo CD reports a CRD as Degraded until it is established, and does not notice w
 "ignore-healthcheck", a new Application can stay Degraded for minutes. The controller is not ready without the CRDs anyway.
 */}}
 {{- if .Values.crds.enabled }}
-{{- range $path, $_ := .Files.Glob "files/crds/*.io_*.yaml" }}
+{{- range $path, $_ := .Files.Glob "files/crds/*_*.yaml" }}
 {{ $.Files.Get $path | replace "\nmetadata:\n  annotations:\n" "\nmetadata:\n  annotations:\n    argocd.argoproj.io/ignore-healthcheck: \"true\"\n    helm.sh/resource-policy: keep\n" }}
 {{- end }}
 {{- end }}

@@ -351,7 +351,7 @@ func TestSecureMetrics(t *testing.T) {
 // The release installs the CRDs, and an uninstall keeps them.
 func TestCRDs(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob(repo.Path("config/crd/*.io_*.yaml"))
+	files, err := filepath.Glob(repo.Path("config/crd/*_*.yaml"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no CRDs in config/crd: %v", err)
 	}
