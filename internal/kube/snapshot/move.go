@@ -27,7 +27,7 @@ func moveRequest(obj *corev1.Service) model.Move {
 	}
 	move := model.Move{To: model.NodeName(fields[0])}
 	var err error
-	move.At, err = time.Parse(time.RFC3339, fields[1])
+	move.At, err = parseTime(fields[1])
 	if err == nil && len(fields) == 3 {
 		move.IP, err = netip.ParseAddr(fields[2])
 	}
@@ -35,4 +35,15 @@ func moveRequest(obj *corev1.Service) model.Move {
 		return model.Move{}
 	}
 	return move
+}
+
+// parseTime parses an RFC 3339 time. It rejects UTC offsets of 24 hours or more, which time.Parse accepts: JSON cannot
+// encode them, so a speaker could not save its plan.
+func parseTime(text string) (time.Time, error) {
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return time.Time{}, err
+	}
+	_, err = t.MarshalJSON()
+	return t, err
 }

@@ -29,6 +29,8 @@ func TestMove(t *testing.T) {
 		"node2 2026-03-01T13:00:00.0+01:00": {To: "node2", At: at},
 		"node2 2026-03-01T12:00:00Z ::1":    {To: "node2", At: at, IP: netip.IPv6Loopback()},
 		"node2 2026-03-01T12:00:00Z all":    {},
+		"node2 2026-03-01T12:00:00+24:00":   {},
+		"node2 2026-03-01T12:00:00-23:60":   {},
 	} {
 		got := moveRequest(&corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{api.AnnotationL2MoveTo: value}},
