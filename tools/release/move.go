@@ -15,7 +15,7 @@ import (
 var (
 	moduleLine     = regexp.MustCompile(`(?m)^module github\.com/(\S+)$`)
 	repositoryName = regexp.MustCompile(`^[\w-]+/[\w.-]+$`)
-	registryName   = regexp.MustCompile(`^[a-z0-9.:-]+(/[a-z0-9._-]+)+$`)
+	registryName   = regexp.MustCompile(`^(localhost|[a-z0-9-]+[.:][a-z0-9.:-]+)(/[a-z0-9._-]+)+$`)
 )
 
 // location is where the project is published.
@@ -45,8 +45,8 @@ func sourceLocation(o options) (location, error) {
 
 // requestedLocation returns the location that the options name. The registry defaults to the owner's on GitHub.
 func requestedLocation(o options) (location, error) {
-	if !repositoryName.MatchString(o.repository) {
-		return location{}, errors.New("set REPOSITORY to the OWNER/NAME of a GitHub repository")
+	if !repositoryName.MatchString(o.repository) || strings.HasSuffix(o.repository, ".git") {
+		return location{}, errors.New("set REPOSITORY to the OWNER/NAME of a GitHub repository, without .git")
 	}
 	owner, _, _ := strings.Cut(o.repository, "/")
 	registry := cmp.Or(o.registry, "ghcr.io/"+strings.ToLower(owner))

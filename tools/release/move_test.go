@@ -27,6 +27,25 @@ func TestRelocation(t *testing.T) {
 	}
 }
 
+func TestRequestedLocation(t *testing.T) {
+	t.Parallel()
+	for requested, valid := range map[location]bool{
+		{repository: "New/lb"}:                                 true,
+		{repository: "New/lb", registry: "quay.io/team/lb"}:    true,
+		{repository: "New/lb", registry: "registry:5000/team"}: true,
+		{repository: "New/lb", registry: "localhost/team"}:     true,
+		{repository: "New/lb", registry: "team/lb"}:            false,
+		{repository: "New/lb", registry: "quay.io"}:            false,
+		{repository: "New/lb.git"}:                             false,
+		{repository: "https://github.com/New/lb"}:              false,
+	} {
+		_, err := requestedLocation(options{repository: requested.repository, registry: requested.registry})
+		if (err == nil) != valid {
+			t.Errorf("%+v: error %v, want valid: %t", requested, err, valid)
+		}
+	}
+}
+
 // TestMove finds references to the owner in the committed files that a move would not update.
 func TestMove(t *testing.T) {
 	t.Parallel()
