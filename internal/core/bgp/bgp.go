@@ -175,13 +175,8 @@ func (a Attributes) compare(b Attributes) int {
 	)
 }
 
-// Well-known numbers.
-const (
-	// GracefulShutdown is the GRACEFUL_SHUTDOWN community of RFC 8326.
-	GracefulShutdown uint32 = 65535 << 16
-	// TransAS is AS_TRANS of RFC 6793. It stands for AS numbers that do not fit into two bytes.
-	TransAS = 23456
-)
+// TransAS is AS_TRANS of RFC 6793. It stands for AS numbers that do not fit into two bytes.
+const TransAS = 23456
 
 // State is a state of RFC 4271, section 8.2.2.
 type State string

@@ -22,12 +22,6 @@ import (
 // community. Only proportions matter, and routers show it as a round number.
 const bytesPerEndpoint = 125_000
 
-// Limits for the standard and the large communities of a route. One UPDATE must hold them all, and some prefixes.
-const (
-	maxCommunities = 250
-	maxLarge       = 200
-)
-
 // Inputs is what Plan needs besides the snapshot of the cluster.
 type Inputs struct {
 	// Secret returns the password in the Secret of that name, or an error for users.
@@ -291,9 +285,7 @@ func (p *planner) attributes(sources []announce.Announcement, shuttingDown bool)
 		out.LocalPref = 0
 		out.Communities = append(out.Communities, GracefulShutdown)
 	}
-	slices.Sort(out.Communities)
-	out.Communities = slices.Compact(out.Communities)
-	out.Communities = out.Communities[:min(len(out.Communities), maxCommunities)]
+	out.Communities = limitCommunities(out.Communities)
 	slices.SortFunc(out.Large, model.LargeCommunity.Compare)
 	out.Large = slices.Compact(out.Large)
 	out.Large = out.Large[:min(len(out.Large), maxLarge)]
