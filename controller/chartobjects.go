@@ -21,9 +21,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -33,26 +33,13 @@ const chartConfigMap = "herald-chart-values"
 // chartApplyTimeout limits how long applying the chart values can hold up the allocator.
 const chartApplyTimeout = time.Minute
 
-// The chart values that list configuration objects.
-const (
-	valuePools             = "ipAddressPools"
-	valueL2Advertisements  = "l2Advertisements"
-	valueBGPAdvertisements = "bgpAdvertisements"
-	valuePeers             = "bgpPeers"
-	valueBFDProfiles       = "bfdProfiles"
-	valueCommunities       = "communities"
-)
-
 // chartKinds returns the kind that each chart value lists.
 func chartKinds() map[string]client.Object {
-	return map[string]client.Object{
-		valuePools:             &v1beta1.IPAddressPool{},
-		valueL2Advertisements:  &v1beta1.L2Advertisement{},
-		valueBGPAdvertisements: &v1beta1.BGPAdvertisement{},
-		valuePeers:             &v1beta2.BGPPeer{},
-		valueBFDProfiles:       &v1beta1.BFDProfile{},
-		valueCommunities:       &v1beta1.Community{},
+	kinds := map[string]client.Object{}
+	for _, list := range new(snapshot.Objects).Configuration() {
+		kinds[list.ChartValue] = list.New()
 	}
+	return kinds
 }
 
 // chartObjects maps each chart value that is set to the objects that it lists. An empty list means that the objects
@@ -87,7 +74,7 @@ func (o *Options) chartObjects() (chartObjects, error) {
 }
 
 // storedObjects maps each chart value to all objects of its kind in Herald's namespace.
-type storedObjects map[string][]client.Object
+type storedObjects map[string][]snapshot.Object
 
 // chartAction is the type of a chartWrite. Writes happen in this order, so that a new pool exists before another one
 // gives up addresses to it, and before an existing advertisement refers to it.
@@ -268,26 +255,15 @@ func (r *chartObjectReconciler) read(ctx context.Context) (storedObjects, error)
 	if err != nil {
 		return nil, err
 	}
-	return storedObjects{
-		valuePools:             asClientObjects(objs.Pools),
-		valueL2Advertisements:  asClientObjects(objs.L2Advertisements),
-		valueBGPAdvertisements: asClientObjects(objs.BGPAdvertisements),
-		valuePeers:             asClientObjects(objs.Peers),
-		valueBFDProfiles:       asClientObjects(objs.BFDProfiles),
-		valueCommunities:       asClientObjects(objs.Communities),
-	}, nil
-}
-
-func asClientObjects[T client.Object](typed []T) []client.Object {
-	objects := make([]client.Object, 0, len(typed))
-	for _, object := range typed {
-		objects = append(objects, object)
+	stored := storedObjects{}
+	for _, list := range objs.Configuration() {
+		stored[list.ChartValue] = list.Items()
 	}
-	return objects
+	return stored, nil
 }
 
 // writesFor returns the write that an object needs, or none if it was last applied from an identical value.
-func writesFor(want *unstructured.Unstructured, stored []client.Object) ([]chartWrite, error) {
+func writesFor(want *unstructured.Unstructured, stored []snapshot.Object) ([]chartWrite, error) {
 	found, exists := findByName(stored, want.GetName())
 	switch {
 	case !exists:

@@ -74,16 +74,16 @@ func TestChartWrites(t *testing.T) {
 	applied := func(value, name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Name: name, Labels: chartobject.Entry{Name: name}.Object(value).GetLabels()}
 	}
-	copied := applied(valuePools, "removed")
+	copied := applied("ipAddressPools", "removed")
 	copied.Name = "copy"
 	stored := &snapshot.Objects{
 		Pools: []*v1beta1.IPAddressPool{
-			{ObjectMeta: applied(valuePools, "unchanged")},
-			{ObjectMeta: applied(valuePools, "shrunk")},
-			{ObjectMeta: applied(valuePools, "removed")},
+			{ObjectMeta: applied("ipAddressPools", "unchanged")},
+			{ObjectMeta: applied("ipAddressPools", "shrunk")},
+			{ObjectMeta: applied("ipAddressPools", "removed")},
 			{ObjectMeta: copied},
 		},
-		BGPAdvertisements: []*v1beta1.BGPAdvertisement{{ObjectMeta: applied(valueBGPAdvertisements, "repointed")}},
+		BGPAdvertisements: []*v1beta1.BGPAdvertisement{{ObjectMeta: applied("bgpAdvertisements", "repointed")}},
 	}
 	o := Options{ChartObjects: `{
 		"bgpAdvertisements": [{"name": "repointed", "spec": {"ipAddressPools": ["new"]}}],

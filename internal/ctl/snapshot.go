@@ -24,7 +24,7 @@ import (
 // Remembered are the former IPs of Services that were deleted or, if Displaced, lost them to an edit.
 func buildSnapshot(c *cluster.State) (model.Snapshot, []snapshot.Problem) {
 	options := snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
-	s, problems := snapshot.Build(objectsOf(c), options)
+	s, problems := snapshot.Build(c.Objects, options)
 	for _, m := range c.Remembered {
 		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
 		s.Remembered = append(s.Remembered, model.Remembered{Key: key, Addresses: m.Addresses, Displaced: m.Displaced})
@@ -32,31 +32,9 @@ func buildSnapshot(c *cluster.State) (model.Snapshot, []snapshot.Problem) {
 	return s, problems
 }
 
-func objectsOf(c *cluster.State) snapshot.Objects {
-	return snapshot.Objects{
-		Services:          c.Services,
-		EndpointSlices:    c.EndpointSlices,
-		Nodes:             c.Nodes,
-		Namespaces:        c.Namespaces,
-		ResourceQuotas:    c.ResourceQuotas,
-		APIServers:        c.APIServers,
-		Pools:             c.Pools,
-		L2Advertisements:  c.L2Advertisements,
-		BGPAdvertisements: c.BGPAdvertisements,
-		Peers:             c.Peers,
-		BFDProfiles:       c.BFDProfiles,
-		Communities:       c.Communities,
-		L2Statuses:        c.L2Statuses,
-		BGPSessions:       c.Sessions,
-		Reservations:      c.Reservations,
-
-		ConfigurationStates: SpeakerStates(c),
-	}
-}
-
 // SpeakerStates returns the status reports of the speakers in Herald's namespace.
 func SpeakerStates(c *cluster.State) []*v1beta1.ConfigurationState {
-	return slices.DeleteFunc(slices.Clone(c.States), func(s *v1beta1.ConfigurationState) bool {
+	return slices.DeleteFunc(slices.Clone(c.ConfigurationStates), func(s *v1beta1.ConfigurationState) bool {
 		return s.Namespace != c.Namespace || s.Labels[api.LabelComponentType] != api.ComponentSpeaker
 	})
 }

@@ -331,18 +331,7 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 	bgp.Plan(&snap, plan.Self, plan.BGP, bgp.Inputs{})
 	ruleset.NewInputs(&snap, &plan, nil)
 
-	view := ctl.NewView(&cluster.State{
-		Namespace:         "herald",
-		Services:          c.Services,
-		EndpointSlices:    c.EndpointSlices,
-		Nodes:             c.Nodes,
-		Namespaces:        c.Namespaces,
-		Pools:             c.Pools,
-		L2Advertisements:  c.L2Advertisements,
-		BGPAdvertisements: c.BGPAdvertisements,
-		Peers:             c.Peers,
-		Reservations:      c.Reservations,
-	})
+	view := ctl.NewView(&cluster.State{Namespace: "herald", Objects: c.Objects})
 	status.New(view)
 	if err := ui.New().Show(view, ""); err != nil {
 		tb.Fatal(err)

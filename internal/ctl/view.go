@@ -74,9 +74,9 @@ func NewView(c *cluster.State) *View {
 	v.Snapshot, v.Problems = buildSnapshot(c)
 	v.IPAM = dynamic.Plan(v.Snapshot).Result
 	v.Announce = announce.Plan(&v.Snapshot, "")
-	v.addReports(snapshot.Reports(objectsOf(c)))
+	v.addReports(snapshot.Reports(c.Objects))
 	v.outcomes = sync.OnceValue(func() *announce.Outcomes {
-		reports := snapshot.Reports(objectsOf(c))
+		reports := snapshot.Reports(c.Objects)
 		reports.Forget(v.Dead)
 		return v.Announce.Outcomes(&reports)
 	})
@@ -92,7 +92,7 @@ func (v *View) buildIndexes() {
 
 	v.Sessions = map[SessionID]*v1alpha1.BGPSession{}
 	v.Gateways = map[model.NodeName][]string{}
-	for _, s := range v.Cluster.Sessions {
+	for _, s := range v.Cluster.BGPSessions {
 		id := SessionIDOf(s)
 		v.Sessions[id] = s
 		if s.Status.Gateway != "" {
@@ -102,7 +102,7 @@ func (v *View) buildIndexes() {
 	}
 
 	v.States = map[string]*v1beta1.ConfigurationStateStatus{}
-	for _, s := range v.Cluster.States {
+	for _, s := range v.Cluster.ConfigurationStates {
 		v.States[s.Labels[api.LabelNodeName]] = &s.Status
 	}
 
@@ -120,7 +120,7 @@ func (v *View) AwaitsBGP(p cluster.ComponentPod) bool {
 	if p.Component != api.ComponentSpeaker || !p.Starting {
 		return false
 	}
-	return slices.ContainsFunc(v.Cluster.Sessions, func(s *v1alpha1.BGPSession) bool {
+	return slices.ContainsFunc(v.Cluster.BGPSessions, func(s *v1alpha1.BGPSession) bool {
 		return SessionIDOf(s).Node == p.Node
 	})
 }
@@ -181,7 +181,7 @@ func (v *View) SpeakerState(node string) *v1beta1.ConfigurationStateStatus {
 
 // StatusLimit returns the limit for ServiceBGPStatus objects, if a speaker reports that the cluster exceeds it.
 func (v *View) StatusLimit() (limit int32, exceeded bool) {
-	for _, s := range v.Cluster.States {
+	for _, s := range v.Cluster.ConfigurationStates {
 		if s.Status.BGPStatusLimit != nil {
 			return *s.Status.BGPStatusLimit, true
 		}

@@ -12,12 +12,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -70,11 +70,7 @@ func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot
 				return err
 			}
 		}
-		empty, err := c.Scheme().New(listKind(KindOf(kind, c.Scheme())))
-		if err != nil {
-			return err
-		}
-		list := empty.(client.ObjectList)
+		list := NewList(kind, c.Scheme())
 		if err := c.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 			return err
 		}
@@ -150,44 +146,14 @@ func forEachKind(kinds []client.Object, read func(client.Object) error) error {
 
 // Put stores the items of a list in their field of objs. It panics if there is no such field.
 func Put(objs *snapshot.Objects, list client.ObjectList) {
-	switch list := list.(type) {
-	case *corev1.NamespaceList:
-		objs.Namespaces = Pointers(list.Items)
-	case *corev1.NodeList:
-		objs.Nodes = Pointers(list.Items)
-	case *corev1.PodList:
-		objs.HeraldPods = Pointers(list.Items)
-	case *corev1.ResourceQuotaList:
-		objs.ResourceQuotas = Pointers(list.Items)
-	case *corev1.ServiceList:
-		objs.Services = Pointers(list.Items)
-	case *discoveryv1.EndpointSliceList:
-		objs.EndpointSlices = Pointers(list.Items)
-	case *v1alpha1.BGPSessionList:
-		objs.BGPSessions = Pointers(list.Items)
-	case *v1alpha1.IPReservationList:
-		objs.Reservations = Pointers(list.Items)
-	case *v1beta1.BFDProfileList:
-		objs.BFDProfiles = Pointers(list.Items)
-	case *v1beta1.BGPAdvertisementList:
-		objs.BGPAdvertisements = Pointers(list.Items)
-	case *v1beta1.CommunityList:
-		objs.Communities = Pointers(list.Items)
-	case *v1beta1.ConfigurationStateList:
-		objs.ConfigurationStates = Pointers(list.Items)
-	case *v1beta1.IPAddressPoolList:
-		objs.Pools = Pointers(list.Items)
-	case *v1beta1.L2AdvertisementList:
-		objs.L2Advertisements = Pointers(list.Items)
-	case *v1beta1.ServiceBGPStatusList:
-		objs.BGPStatuses = Pointers(list.Items)
-	case *v1beta1.ServiceL2StatusList:
-		objs.L2Statuses = Pointers(list.Items)
-	case *v1beta2.BGPPeerList:
-		objs.Peers = Pointers(list.Items)
-	default:
-		panic(fmt.Sprintf("kube: snapshot.Objects has no field for %T", list))
+	items, err := meta.GetItemsPtr(list)
+	utilruntime.Must(err)
+	for _, field := range objs.Lists() {
+		if field.Adopt(items) {
+			return
+		}
 	}
+	panic(fmt.Sprintf("kube: snapshot.Objects has no field for %T", list))
 }
 
 // Pointers returns a pointer to each item.

@@ -81,6 +81,13 @@ func KindOf(obj runtime.Object, scheme *runtime.Scheme) schema.GroupVersionKind 
 	return gvk
 }
 
+// NewList returns an empty list for objects of the same kind as obj. It panics if the scheme lacks the type.
+func NewList(obj runtime.Object, scheme *runtime.Scheme) client.ObjectList {
+	list, err := scheme.New(listKind(KindOf(obj, scheme)))
+	utilruntime.Must(err)
+	return list.(client.ObjectList)
+}
+
 // listKind returns the kind of a list whose items have the given kind.
 func listKind(item schema.GroupVersionKind) schema.GroupVersionKind {
 	return item.GroupVersion().WithKind(item.Kind + "List")

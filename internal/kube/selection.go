@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // LabelComponent is the label that identifies the component in the chart's Pods.
@@ -125,13 +125,13 @@ func ViewSelection(namespace, searched string) Selection {
 
 // ConfigurationKinds returns the configuration kinds other than pools, which all components read in the same way.
 func ConfigurationKinds() []client.Object {
-	return []client.Object{
-		&v1beta1.L2Advertisement{},
-		&v1beta1.BGPAdvertisement{},
-		&v1beta2.BGPPeer{},
-		&v1beta1.BFDProfile{},
-		&v1beta1.Community{},
+	var kinds []client.Object
+	for _, list := range new(snapshot.Objects).Configuration() {
+		if list.Kind != snapshot.KindPool {
+			kinds = append(kinds, list.New())
+		}
 	}
+	return kinds
 }
 
 // withConfiguration adds the ConfigurationKinds to a selection.

@@ -160,7 +160,7 @@ func Sessions(v *ctl.View, f Filter) ([]Session, error) {
 	eachSession(v, f, func(node model.NodeName, s *corebgp.Session, _ *corebgp.Desired) {
 		out = append(out, describeSession(v, node, s))
 	})
-	for _, obj := range v.Cluster.Sessions { // add those that are reported, but no longer desired
+	for _, obj := range v.Cluster.BGPSessions { // add those that are reported, but no longer desired
 		id := ctl.SessionIDOf(obj)
 		listed := slices.ContainsFunc(out, func(s Session) bool { return s.Node == id.Node && s.Peer == id.Peer })
 		if !listed && f.admits(id.Node, id.Peer) {

@@ -192,7 +192,7 @@ func TestCheckOnBalanceALB(t *testing.T) {
 		state := &v1beta1.ConfigurationState{}
 		state.Labels = map[string]string{api.LabelNodeName: "node2"}
 		state.Status.Failover = &v1beta1.FailoverStatus{Bonds: []v1beta1.BondStatus{{Mode: mode}}}
-		live.States = []*v1beta1.ConfigurationState{state}
+		live.ConfigurationStates = []*v1beta1.ConfigurationState{state}
 		near := &fakeNetwork{from: "192.168.2.101", iface: "eth0", macs: []string{"the bond's"}}
 		checks, err := check.Run(t.Context(), ctl.NewView(live), near, "", model.ServiceKey{})
 		if err != nil || checks[0].Failed != failed {

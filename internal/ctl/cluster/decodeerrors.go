@@ -12,38 +12,24 @@ import (
 // the objects omit them from their JSON.
 func (c *State) collectDecodeErrors() {
 	c.DecodeErrors = map[string]api.DecodeErrors{}
-	for name, obj := range c.customResources() {
-		if errs := api.DecodeErrorsOf(obj); errs != (api.DecodeErrors{}) {
-			c.DecodeErrors[name] = errs
+	for _, list := range c.Lists() {
+		for _, obj := range list.Items() {
+			if errs := api.DecodeErrorsOf(obj); errs != (api.DecodeErrors{}) {
+				c.DecodeErrors[decodeErrorKey(list.Kind, obj)] = errs
+			}
 		}
 	}
 }
 
 // restoreDecodeErrors gives the objects of a loaded dump their errors from c.DecodeErrors.
 func (c *State) restoreDecodeErrors() {
-	for name, obj := range c.customResources() {
-		api.SetDecodeErrorsOf(obj, c.DecodeErrors[name])
+	for _, list := range c.Lists() {
+		for _, obj := range list.Items() {
+			api.SetDecodeErrorsOf(obj, c.DecodeErrors[decodeErrorKey(list.Kind, obj)])
+		}
 	}
 }
 
-// customResources returns all custom resources by "Kind namespace/name".
-func (c *State) customResources() map[string]snapshot.Object {
-	all := map[string]snapshot.Object{}
-	addResources(all, snapshot.KindPool, c.Pools)
-	addResources(all, snapshot.KindL2Advertisement, c.L2Advertisements)
-	addResources(all, snapshot.KindBGPAdvertisement, c.BGPAdvertisements)
-	addResources(all, snapshot.KindPeer, c.Peers)
-	addResources(all, snapshot.KindBFDProfile, c.BFDProfiles)
-	addResources(all, snapshot.KindCommunity, c.Communities)
-	addResources(all, "ServiceL2Status", c.L2Statuses)
-	addResources(all, "BGPSession", c.Sessions)
-	addResources(all, "ConfigurationState", c.States)
-	addResources(all, "IPReservation", c.Reservations)
-	return all
-}
-
-func addResources[T snapshot.Object](all map[string]snapshot.Object, kind string, objs []T) {
-	for _, obj := range objs {
-		all[kind+" "+obj.GetNamespace()+"/"+obj.GetName()] = obj
-	}
+func decodeErrorKey(kind string, obj snapshot.Object) string {
+	return kind + " " + obj.GetNamespace() + "/" + obj.GetName()
 }

@@ -25,7 +25,9 @@ func (r *reader) readNamespaceAndPools() {
 		speakers = r.listSpeakerDaemonSets()
 		c.Namespace = r.chooseNamespace(speakers)
 	}
-	for _, p := range byName(r.objs.Pools) {
+	found := byName(c.Pools)
+	c.Pools = nil
+	for _, p := range found {
 		servesPool := func(d appsv1.DaemonSet) bool { return d.Namespace == p.Namespace }
 		if p.Namespace == c.Namespace {
 			c.Pools = append(c.Pools, p)
@@ -58,7 +60,7 @@ func (r *reader) chooseNamespace(speakers []appsv1.DaemonSet) string {
 		}
 	}
 	withPools := sets.New[string]()
-	for _, p := range r.objs.Pools {
+	for _, p := range r.state.Pools {
 		withPools.Insert(p.Namespace)
 	}
 	chosen := soleOrDefault(withSpeakers)

@@ -22,7 +22,6 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -65,7 +64,7 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, err
 	r := &reader{ctx: ctx, from: from, state: c}
 	r.readNamespaceAndPools()
 	r.readLists()
-	r.readServices(opt.Also)
+	r.filterServices(opt.Also)
 	r.readJournal()
 	r.addPods()
 	if opt.LeaderAndKubeProxy {
@@ -79,6 +78,7 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, err
 		// All other notes follow from this one.
 		c.Notes = []string{"Herald is not installed. To install it, run: heraldctl install"}
 	}
+	c.HeraldPods = nil // c.Pods has what commands need
 	c.collectDecodeErrors()
 	c.LBClass = ptr.Deref(opt.LBClass, c.LBClass)
 	c.IgnoreExcludeLB = ptr.Deref(opt.IgnoreExcludeLB, c.IgnoreExcludeLB)
@@ -94,7 +94,6 @@ func ReadL2Statuses(ctx context.Context, from client.Client, namespace string, k
 	if r.err != nil {
 		return nil, r.err
 	}
-	r.state.L2Statuses = r.objs.L2Statuses
 	return r.state, nil
 }
 
@@ -102,7 +101,6 @@ func ReadL2Statuses(ctx context.Context, from client.Client, namespace string, k
 type reader struct {
 	ctx     context.Context // a reader lives for one call of Read
 	from    client.Client
-	objs    snapshot.Objects // the results of the list requests
 	state   *State
 	err     error    // the first error
 	denied  []string // resources that the user may not list
@@ -118,50 +116,32 @@ func (r *reader) readLists() {
 	if r.err != nil {
 		return
 	}
-	own := client.InNamespace(r.state.Namespace)
-	requests := []struct {
-		list      client.ObjectList
-		namespace client.InNamespace
-	}{
-		{list: &corev1.ServiceList{}},
-		{list: &corev1.NodeList{}},
-		{list: &corev1.NamespaceList{}},
-		{list: &v1beta1.L2AdvertisementList{}, namespace: own},
-		{list: &v1beta1.BGPAdvertisementList{}, namespace: own},
-		{list: &v1beta2.BGPPeerList{}, namespace: own},
-		{list: &v1beta1.BFDProfileList{}, namespace: own},
-		{list: &v1beta1.CommunityList{}, namespace: own},
-		{list: &discoveryv1.EndpointSliceList{}},
-		{list: &corev1.ResourceQuotaList{}},
-		{list: &v1beta1.ServiceL2StatusList{}, namespace: own},
-		{list: &v1alpha1.BGPSessionList{}, namespace: own},
-		{list: &v1beta1.ConfigurationStateList{}, namespace: own},
-		{list: &v1alpha1.IPReservationList{}},
-		{list: &corev1.PodList{}, namespace: own},
+	c := r.state
+	inAllNamespaces := []client.Object{
+		&corev1.Service{}, &corev1.Node{}, &corev1.Namespace{}, &discoveryv1.EndpointSlice{}, &corev1.ResourceQuota{},
+		&v1alpha1.IPReservation{},
 	}
-	errs := make([]error, len(requests))
+	inOwnNamespace := append(kube.ConfigurationKinds(),
+		&v1beta1.ServiceL2Status{}, &v1alpha1.BGPSession{}, &v1beta1.ConfigurationState{}, &corev1.Pod{})
+	kinds := slices.Concat(inAllNamespaces, inOwnNamespace)
+	lists := make([]client.ObjectList, len(kinds))
+	errs := make([]error, len(kinds))
 	var wg sync.WaitGroup
-	for i, request := range requests {
-		wg.Go(func() { errs[i] = r.from.List(r.ctx, request.list, request.namespace, client.UnsafeDisableDeepCopy) })
+	for i, kind := range kinds {
+		namespace := client.InNamespace(metav1.NamespaceAll)
+		if slices.Contains(inOwnNamespace, kind) {
+			namespace = client.InNamespace(c.Namespace)
+		}
+		lists[i] = kube.NewList(kind, r.from.Scheme())
+		wg.Go(func() { errs[i] = r.from.List(r.ctx, lists[i], namespace, client.UnsafeDisableDeepCopy) })
 	}
 	wg.Wait()
-	for i, request := range requests {
-		r.store(request.list, errs[i])
+	for i, list := range lists {
+		r.store(list, errs[i])
 	}
-
-	c := r.state
-	c.Nodes = byName(r.objs.Nodes)
-	c.Namespaces = byName(r.objs.Namespaces)
-	c.ResourceQuotas = byName(r.objs.ResourceQuotas)
-	c.L2Advertisements = byName(r.objs.L2Advertisements)
-	c.BGPAdvertisements = byName(r.objs.BGPAdvertisements)
-	c.Reservations = byName(r.objs.Reservations)
-	c.Peers = byName(r.objs.Peers)
-	c.BFDProfiles = byName(r.objs.BFDProfiles)
-	c.Communities = byName(r.objs.Communities)
-	c.L2Statuses = byName(r.objs.L2Statuses)
-	c.Sessions = byName(r.objs.BGPSessions)
-	c.States = byName(r.objs.ConfigurationStates)
+	for _, list := range c.Lists() {
+		list.Set(byName(list.Items()))
+	}
 	for i, p := range c.Peers {
 		if p.Spec.Password != "" {
 			c.Peers[i] = p.DeepCopy()
@@ -170,12 +150,14 @@ func (r *reader) readLists() {
 	}
 }
 
-// readServices stores the LoadBalancer Services, their endpoints, and the endpoints of the API server. In addition, it
-// stores the Service named by also, and any Service with externalIPs, because the allocator must avoid these IPs.
-func (r *reader) readServices(also model.ServiceKey) {
+// filterServices keeps the LoadBalancer Services, their endpoints, and the endpoints of the API server. In addition, it
+// keeps the Service named by also, and any Service with externalIPs, because the allocator must avoid these IPs.
+func (r *reader) filterServices(also model.ServiceKey) {
 	c := r.state
+	services, endpointSlices := c.Services, c.EndpointSlices
+	c.Services, c.EndpointSlices = nil, nil
 	loadBalancers := map[model.ServiceKey]bool{}
-	for _, s := range byName(r.objs.Services) {
+	for _, s := range services {
 		isLoadBalancer := s.Spec.Type == corev1.ServiceTypeLoadBalancer
 		loadBalancers[KeyOf(s)] = isLoadBalancer
 		if isLoadBalancer || len(s.Spec.ExternalIPs) > 0 || KeyOf(s) == also {
@@ -184,7 +166,7 @@ func (r *reader) readServices(also model.ServiceKey) {
 	}
 
 	apiServer := model.ServiceKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}
-	for _, s := range byName(r.objs.EndpointSlices) {
+	for _, s := range endpointSlices {
 		key := model.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
 		if key == apiServer {
 			c.APIServers = append(c.APIServers, s)
@@ -229,7 +211,7 @@ func (r *reader) readJournal() {
 // addPods stores Herald's Pods, and the flags that they run with.
 func (r *reader) addPods() {
 	c := r.state
-	for _, p := range byName(r.objs.HeraldPods) {
+	for _, p := range c.HeraldPods {
 		r.addPod(p)
 	}
 	c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods")
@@ -334,7 +316,7 @@ func (r *reader) store(list client.ObjectList, err error) {
 	isCustom := kind.Group == api.GroupMetalLB || kind.Group == api.GroupHerald
 	switch {
 	case err == nil:
-		kube.Put(&r.objs, list)
+		kube.Put(&r.state.Objects, list)
 	case apierrors.IsNotFound(err) && isCustom:
 		r.note("The %s kind is not installed: install Herald's CustomResourceDefinitions.", kind)
 		r.missing = append(r.missing, kind.Resource)

@@ -11,14 +11,10 @@ package cluster
 import (
 	"net/netip"
 
-	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1alpha1"
-	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Format identifies the layout of a dump. It changes when an older heraldctl could misread the file.
@@ -50,23 +46,7 @@ type State struct {
 	// KubeProxy is the configuration of kube-proxy, or nil if that is not known.
 	KubeProxy *KubeProxy `json:"kubeProxy,omitempty"`
 
-	Services          []*corev1.Service            `json:"services,omitempty"`
-	EndpointSlices    []*discoveryv1.EndpointSlice `json:"endpointSlices,omitempty"`
-	Nodes             []*corev1.Node               `json:"nodes,omitempty"`
-	Namespaces        []*corev1.Namespace          `json:"namespaces,omitempty"`
-	ResourceQuotas    []*corev1.ResourceQuota      `json:"resourceQuotas,omitempty"`
-	APIServers        []*discoveryv1.EndpointSlice `json:"apiServers,omitempty"`
-	Pools             []*v1beta1.IPAddressPool     `json:"ipAddressPools,omitempty"`
-	L2Advertisements  []*v1beta1.L2Advertisement   `json:"l2Advertisements,omitempty"`
-	BGPAdvertisements []*v1beta1.BGPAdvertisement  `json:"bgpAdvertisements,omitempty"`
-	Peers             []*v1beta2.BGPPeer           `json:"bgpPeers,omitempty"`
-	BFDProfiles       []*v1beta1.BFDProfile        `json:"bfdProfiles,omitempty"`
-	Communities       []*v1beta1.Community         `json:"communities,omitempty"`
-	L2Statuses        []*v1beta1.ServiceL2Status   `json:"serviceL2Statuses,omitempty"`
-	Sessions          []*v1alpha1.BGPSession       `json:"bgpSessions,omitempty"`
-	// States are the status reports of the speakers and the controller.
-	States       []*v1beta1.ConfigurationState `json:"configurationStates,omitempty"`
-	Reservations []*v1alpha1.IPReservation     `json:"ipReservations,omitempty"`
+	snapshot.Objects
 	// DecodeErrors records the custom resources whose spec or status could not be decoded, and was left empty. The keys
 	// have the form "Kind namespace/name".
 	DecodeErrors map[string]api.DecodeErrors `json:"decodeErrors,omitempty"`

@@ -133,7 +133,7 @@ func singleNode(t *testing.T) *cluster.State {
 	t.Helper()
 	c := ctltest.ReadCase(t, "../cli/testdata/outside-subnet.txtar")
 	c.Nodes = c.Nodes[:1]
-	c.States[0].Status.Subnets = nil
+	c.ConfigurationStates[0].Status.Subnets = nil
 	return c
 }
 

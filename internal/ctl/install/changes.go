@@ -4,7 +4,6 @@ package install
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 const valuePools = "ipAddressPools"
@@ -35,28 +35,25 @@ func (l chartLists) deletes(value string, object metav1.Object) bool {
 // appliedTo returns the cluster as it will be once the controller has applied the lists.
 func (l chartLists) appliedTo(live *cluster.State) (*cluster.State, error) {
 	next := *live
-	err := errors.Join(
-		applyList(l, valuePools, &next.Pools, live),
-		applyList(l, "l2Advertisements", &next.L2Advertisements, live),
-		applyList(l, "bgpAdvertisements", &next.BGPAdvertisements, live),
-		applyList(l, "bgpPeers", &next.Peers, live),
-		applyList(l, "bfdProfiles", &next.BFDProfiles, live),
-		applyList(l, "communities", &next.Communities, live),
-	)
+	for _, list := range next.Configuration() {
+		if err := l.applyList(list, live); err != nil {
+			return nil, err
+		}
+	}
 	for _, pool := range next.Pools {
 		if i := indexOfName(live.Pools, pool.Name); i >= 0 {
 			pool.Status = live.Pools[i].Status // it has the DHCP leases and IPv6 prefixes
 		}
 	}
-	return &next, err
+	return &next, nil
 }
 
-// applyList replaces *list with a copy in which objects are created, updated and deleted according to l[value]. Created
-// and updated objects have no status.
-func applyList[T metav1.Object](l chartLists, value string, list *[]T, live *cluster.State) error {
-	objects := slices.DeleteFunc(slices.Clone(*list), func(object T) bool { return l.deletes(value, object) })
+// applyList creates, updates and deletes the objects of one kind. Created and updated objects have no status.
+func (l chartLists) applyList(list snapshot.List, live *cluster.State) error {
+	value := list.ChartValue
+	objects := slices.DeleteFunc(list.Items(), func(object snapshot.Object) bool { return l.deletes(value, object) })
 	for _, entry := range l[value] {
-		want, err := objectOf[T](entry, value)
+		want, err := objectOf(entry, list)
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w", value, entry.Name, err)
 		}
@@ -70,7 +67,7 @@ func applyList[T metav1.Object](l chartLists, value string, list *[]T, live *clu
 			objects[i] = want
 		}
 	}
-	*list = objects
+	list.Set(objects)
 	return nil
 }
 
@@ -78,13 +75,13 @@ func indexOfName[T metav1.Object](objects []T, name string) int {
 	return slices.IndexFunc(objects, func(object T) bool { return object.GetName() == name })
 }
 
-func objectOf[T metav1.Object](entry chartobject.Entry, value string) (object T, err error) {
-	encoded, err := json.Marshal(entry.Object(value).Object)
+func objectOf(entry chartobject.Entry, list snapshot.List) (snapshot.Object, error) {
+	encoded, err := json.Marshal(entry.Object(list.ChartValue).Object)
 	if err != nil {
-		return object, err
+		return nil, err
 	}
-	err = json.Unmarshal(encoded, &object)
-	return object, err
+	object := list.New()
+	return object, json.Unmarshal(encoded, object)
 }
 
 // unlistedRanges returns the ranges of the pools that the values neither define nor delete.
@@ -100,12 +97,17 @@ func (l chartLists) unlistedRanges(live *cluster.State) (ranges []poolRange) {
 
 // checkDeletions warns about pools, advertisements and peers that earlier values defined, and that the new ones delete.
 func (l chartLists) checkDeletions(live *cluster.State) preflight.Result {
-	deleted := slices.Concat(
-		deletedFrom(l, valuePools, "IPAddressPool", live.Pools),
-		deletedFrom(l, "l2Advertisements", "L2Advertisement", live.L2Advertisements),
-		deletedFrom(l, "bgpAdvertisements", "BGPAdvertisement", live.BGPAdvertisements),
-		deletedFrom(l, "bgpPeers", "BGPPeer", live.Peers),
-	)
+	var deleted []string
+	for _, list := range live.Configuration() {
+		if list.Kind == snapshot.KindBFDProfile || list.Kind == snapshot.KindCommunity {
+			continue // the objects that refer to them keep working
+		}
+		for _, object := range list.Items() {
+			if l.deletes(list.ChartValue, object) {
+				deleted = append(deleted, list.Kind+" "+object.GetName())
+			}
+		}
+	}
 	if len(deleted) == 0 {
 		return preflight.Pass("no pool, advertisement or peer is deleted")
 	}
@@ -114,15 +116,6 @@ func (l chartLists) checkDeletions(live *cluster.State) preflight.Result {
 		Message:  "the new values delete " + preflight.List(deleted),
 		Fix:      "To keep an object, keep its list entry, or the addresses or dhcp value that created it.",
 	}
-}
-
-func deletedFrom[T metav1.Object](l chartLists, value, kind string, objects []T) (names []string) {
-	for _, object := range objects {
-		if l.deletes(value, object) {
-			names = append(names, kind+" "+object.GetName())
-		}
-	}
-	return names
 }
 
 // checkRenumbering fails if a Service would lose an IP that it has from a pool. It only warns if the IP is from another

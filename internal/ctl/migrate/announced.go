@@ -71,7 +71,7 @@ func (a *announcementCheck) record(ctx context.Context, c Cluster) error {
 		return err
 	}
 	objects := snapshot.Objects{L2Statuses: v.Cluster.L2Statuses}
-	for _, s := range v.Cluster.Sessions {
+	for _, s := range v.Cluster.BGPSessions {
 		// MetalLB does not publish the state of its sessions, but Herald's speakers see its sockets. A speaker does not
 		// look for them while its own session is Idle, so assume that MetalLB's is up.
 		if s.Status.InUse || s.Status.State == v1alpha1.SessionState(bgp.Idle) {
@@ -157,7 +157,7 @@ func heraldReports(v *ctl.View) announce.Reports {
 	return snapshot.Reports(snapshot.Objects{
 		Nodes:       v.Cluster.Nodes,
 		L2Statuses:  statuses,
-		BGPSessions: v.Cluster.Sessions,
+		BGPSessions: v.Cluster.BGPSessions,
 	})
 }
 

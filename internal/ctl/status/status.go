@@ -317,9 +317,9 @@ func (s *Status) checkObjects(v *ctl.View) {
 			s.warning(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
 		}
 	}
-	checkDecodeErrors(s, "ConfigurationState", v.Cluster.States)
+	checkDecodeErrors(s, "ConfigurationState", v.Cluster.ConfigurationStates)
 	checkDecodeErrors(s, "ServiceL2Status", v.Cluster.L2Statuses)
-	checkDecodeErrors(s, "BGPSession", v.Cluster.Sessions)
+	checkDecodeErrors(s, "BGPSession", v.Cluster.BGPSessions)
 	checkDecodeErrors(s, "IPReservation", v.Cluster.Reservations)
 }
 

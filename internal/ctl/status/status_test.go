@@ -58,8 +58,8 @@ func TestStatusReportsDecodeErrors(t *testing.T) {
 `)
 	c = reload(t, c, "yaml")
 	s := status.New(ctl.NewView(c))
-	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" || c.Pools[0].Status.AssignedIPv4 != 1 {
-		t.Errorf("sessions: %v\npools: %v", c.Sessions, c.Pools)
+	if len(c.BGPSessions) != 2 || c.BGPSessions[1].Status.Node != "node1" || c.Pools[0].Status.AssignedIPv4 != 1 {
+		t.Errorf("sessions: %v\npools: %v", c.BGPSessions, c.Pools)
 	}
 	for _, want := range []string{
 		"BGPSession metallb-system/bad  Herald cannot read its status: parsing time",

@@ -46,7 +46,9 @@ func show(t *testing.T, s *Server, name string) {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1"},
 	}
-	if err := s.Show(ctl.NewView(&cluster.State{Services: []*corev1.Service{svc}}), ""); err != nil {
+	state := &cluster.State{}
+	state.Services = []*corev1.Service{svc}
+	if err := s.Show(ctl.NewView(state), ""); err != nil {
 		t.Fatal(err)
 	}
 }

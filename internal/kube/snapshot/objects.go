@@ -25,34 +25,65 @@ type Object interface {
 }
 
 // Objects is the content of the caches at one moment. The objects are shared with the caches, and must not be changed.
-// The lists are in no particular order.
+// The lists are in no particular order. Their JSON names are part of the format of heraldctl dump.
 type Objects struct {
-	Services       []*corev1.Service // the controller reads Services of all types, to avoid their IPs
-	EndpointSlices []*discoveryv1.EndpointSlice
-	Nodes          []*corev1.Node
-	Namespaces     []*corev1.Namespace
+	// Services are of all types in the controller, which must avoid their IPs.
+	Services       []*corev1.Service            `json:"services,omitempty"`
+	EndpointSlices []*discoveryv1.EndpointSlice `json:"endpointSlices,omitempty"`
+	Nodes          []*corev1.Node               `json:"nodes,omitempty"`
+	Namespaces     []*corev1.Namespace          `json:"namespaces,omitempty"`
 	// APIServers are the endpoints of the default/kubernetes Service, whose IPs must not be allocated. Speakers read
 	// neither them nor the ResourceQuotas.
-	APIServers     []*discoveryv1.EndpointSlice
-	ResourceQuotas []*corev1.ResourceQuota
+	APIServers     []*discoveryv1.EndpointSlice `json:"apiServers,omitempty"`
+	ResourceQuotas []*corev1.ResourceQuota      `json:"resourceQuotas,omitempty"`
 	// NodePods are the Pods on the speaker's own node. Only a speaker with NET_ADMIN reads them.
-	NodePods []*corev1.Pod
+	NodePods []*corev1.Pod `json:"-"`
 
-	Pools             []*v1beta1.IPAddressPool
-	L2Advertisements  []*v1beta1.L2Advertisement
-	BGPAdvertisements []*v1beta1.BGPAdvertisement
-	Peers             []*v1beta2.BGPPeer
-	BFDProfiles       []*v1beta1.BFDProfile
-	Communities       []*v1beta1.Community
+	Pools             []*v1beta1.IPAddressPool    `json:"ipAddressPools,omitempty"`
+	L2Advertisements  []*v1beta1.L2Advertisement  `json:"l2Advertisements,omitempty"`
+	BGPAdvertisements []*v1beta1.BGPAdvertisement `json:"bgpAdvertisements,omitempty"`
+	Peers             []*v1beta2.BGPPeer          `json:"bgpPeers,omitempty"`
+	BFDProfiles       []*v1beta1.BFDProfile       `json:"bfdProfiles,omitempty"`
+	Communities       []*v1beta1.Community        `json:"communities,omitempty"`
 
-	Reservations []*v1alpha1.IPReservation // of all namespaces
+	Reservations []*v1alpha1.IPReservation `json:"ipReservations,omitempty"` // of all namespaces
 
 	// The rest is what Herald's components report, and the Pods by which speakers find each other. A speaker reads
 	// back only its own reports. The controller reads those of all speakers.
 
-	ConfigurationStates []*v1beta1.ConfigurationState // what each component reports about itself
-	L2Statuses          []*v1beta1.ServiceL2Status
-	BGPStatuses         []*v1beta1.ServiceBGPStatus // the controller lists them only to delete orphans
-	BGPSessions         []*v1alpha1.BGPSession
-	HeraldPods          []*corev1.Pod
+	// ConfigurationStates are what each component reports about itself.
+	ConfigurationStates []*v1beta1.ConfigurationState `json:"configurationStates,omitempty"`
+	L2Statuses          []*v1beta1.ServiceL2Status    `json:"serviceL2Statuses,omitempty"`
+	BGPSessions         []*v1alpha1.BGPSession        `json:"bgpSessions,omitempty"`
+	BGPStatuses         []*v1beta1.ServiceBGPStatus   `json:"-"` // the controller lists them only to delete orphans
+	HeraldPods          []*corev1.Pod                 `json:"-"`
+}
+
+// Configuration returns the lists of the configuration kinds.
+func (o *Objects) Configuration() []List {
+	return []List{
+		listOf(&o.Pools, KindPool, "ipAddressPools"),
+		listOf(&o.L2Advertisements, KindL2Advertisement, "l2Advertisements"),
+		listOf(&o.BGPAdvertisements, KindBGPAdvertisement, "bgpAdvertisements"),
+		listOf(&o.Peers, KindPeer, "bgpPeers"),
+		listOf(&o.BFDProfiles, KindBFDProfile, "bfdProfiles"),
+		listOf(&o.Communities, KindCommunity, "communities"),
+	}
+}
+
+// Lists returns one list for each kind. That leaves out APIServers and NodePods, which are second lists of their kinds.
+func (o *Objects) Lists() []List {
+	return append(o.Configuration(),
+		listOf(&o.Services, "Service", ""),
+		listOf(&o.EndpointSlices, "EndpointSlice", ""),
+		listOf(&o.Nodes, "Node", ""),
+		listOf(&o.Namespaces, "Namespace", ""),
+		listOf(&o.ResourceQuotas, "ResourceQuota", ""),
+		listOf(&o.Reservations, "IPReservation", ""),
+		listOf(&o.ConfigurationStates, "ConfigurationState", ""),
+		listOf(&o.L2Statuses, "ServiceL2Status", ""),
+		listOf(&o.BGPSessions, "BGPSession", ""),
+		listOf(&o.BGPStatuses, "ServiceBGPStatus", ""),
+		listOf(&o.HeraldPods, "Pod", ""),
+	)
 }

@@ -5,6 +5,7 @@ package status
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -69,29 +70,20 @@ type configObject struct {
 // configObjects lists the configuration objects of all kinds.
 func configObjects(o snapshot.Objects) []configObject {
 	var out []configObject
-	add := func(obj snapshot.Object, kind string, status v1beta1.ConfigurationStatus) {
-		out = append(out, configObject{Object: obj, kind: kind, status: status})
-	}
-	for _, x := range o.Pools {
-		shared := v1beta1.ConfigurationStatus{Accepted: x.Status.Accepted, Conditions: x.Status.Conditions}
-		add(x, snapshot.KindPool, shared)
-	}
-	for _, x := range o.L2Advertisements {
-		add(x, snapshot.KindL2Advertisement, x.Status)
-	}
-	for _, x := range o.BGPAdvertisements {
-		add(x, snapshot.KindBGPAdvertisement, x.Status)
-	}
-	for _, x := range o.Peers {
-		add(x, snapshot.KindPeer, x.Status)
-	}
-	for _, x := range o.BFDProfiles {
-		add(x, snapshot.KindBFDProfile, x.Status)
-	}
-	for _, x := range o.Communities {
-		add(x, snapshot.KindCommunity, x.Status)
+	for _, list := range o.Configuration() {
+		for _, obj := range list.Items() {
+			out = append(out, configObject{Object: obj, kind: list.Kind, status: sharedStatus(obj)})
+		}
 	}
 	return out
+}
+
+// sharedStatus returns the part of the status that all configuration kinds have. Only pools have more.
+func sharedStatus(obj snapshot.Object) v1beta1.ConfigurationStatus {
+	if pool, isPool := obj.(*v1beta1.IPAddressPool); isPool {
+		return v1beta1.ConfigurationStatus{Accepted: pool.Status.Accepted, Conditions: pool.Status.Conditions}
+	}
+	return reflect.ValueOf(obj).Elem().FieldByName("Status").Interface().(v1beta1.ConfigurationStatus)
 }
 
 // configurationWrites returns the writes for the status of the configuration objects in Herald's namespace.
