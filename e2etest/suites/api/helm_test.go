@@ -178,13 +178,17 @@ func (r *release) uninstalls(t *testing.T) {
 	r.waitForPoolRanges(t, "192.0.2.1-192.0.2.9")
 }
 
-// heraldctlUninstall runs heraldctl uninstall with the release's version of Helm on the PATH.
-func (r *release) heraldctlUninstall(t *testing.T, args ...string) error {
+// heraldctl runs heraldctl with the release's version of Helm on the PATH.
+func (r *release) heraldctl(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	path := t.TempDir()
 	r.must(t, os.Symlink(r.helm, filepath.Join(path, "helm")))
-	command := []string{"PATH=" + path, binaryPath(t, "heraldctl", "build"), "uninstall", "--yes"}
-	_, err := r.run(t, "env", append(command, args...)...)
+	return r.run(t, "env", append([]string{"PATH=" + path, binaryPath(t, "heraldctl", "build")}, args...)...)
+}
+
+func (r *release) heraldctlUninstall(t *testing.T, args ...string) error {
+	t.Helper()
+	_, err := r.heraldctl(t, append([]string{"uninstall", "--yes"}, args...)...)
 	return err
 }
 

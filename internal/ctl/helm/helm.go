@@ -29,39 +29,68 @@ func (c Client) Run(ctx context.Context, stdin io.Reader, args ...string) ([]byt
 	return c.Runner(ctx, stdin, append(slices.Clip(args), "--namespace="+c.Namespace)...)
 }
 
-// Revision is a revision of a release. The zero value means that the release does not exist.
-type Revision struct {
-	Number string `json:"revision"`
-	Status string `json:"status"`
+// Metadata describes the latest revision of a release. The zero value means that the release does not exist.
+type Metadata struct {
+	Chart      string `json:"chart"`
+	AppVersion string `json:"appVersion"`
+	Status     string `json:"status"`
+	Revision   int    `json:"revision"`
+	// Dependencies are the subcharts that Chart.yaml declares. Helm reports them from version 3.17.
+	Dependencies []struct{} `json:"dependencies"`
+	// ApplyMethod is "ssa" if Helm updates the release with server-side apply. Helm 4 does that, unless Helm 3
+	// installed the release.
+	ApplyMethod string `json:"applyMethod"`
 }
 
 // Exists reports whether Helm has a record of the release.
-func (r Revision) Exists() bool { return r.Status != "" }
+func (m Metadata) Exists() bool { return m.Status != "" }
 
 // Incomplete reports whether the release exists, but is not fully deployed.
-func (r Revision) Incomplete() bool { return r.Exists() && r.Status != "deployed" }
+func (m Metadata) Incomplete() bool { return m.Exists() && m.Status != "deployed" }
 
 // Pending reports whether Helm has recorded the start of an operation but not its result, which blocks upgrades.
-func (r Revision) Pending() bool {
-	return strings.HasPrefix(r.Status, "pending-") || r.Status == "uninstalling"
+func (m Metadata) Pending() bool {
+	return strings.HasPrefix(m.Status, "pending-") || m.Status == "uninstalling"
+}
+
+// OverwriteFlags returns the flags with which an upgrade or a rollback overwrites edits made with kubectl, as Helm 3
+// always does. Server-side apply would otherwise fail halfway, and Helm's dry run does not predict that. Helm rejects
+// the flag for other releases.
+func (m Metadata) OverwriteFlags() []string {
+	if m.ApplyMethod == "ssa" {
+		return []string{"--force-conflicts"}
+	}
+	return nil
 }
 
 // Latest returns the latest revision of the release.
-func (c Client) Latest(ctx context.Context) (Revision, error) {
+func (c Client) Latest(ctx context.Context) (Metadata, error) {
+	if exists, err := c.exists(ctx); err != nil || !exists {
+		return Metadata{}, err
+	}
+	out, err := c.Run(ctx, nil, "get", "metadata", c.Release, "--output=json")
+	if err != nil {
+		return Metadata{}, err
+	}
+	var metadata Metadata
+	if err := json.Unmarshal(out, &metadata); err != nil {
+		return Metadata{}, fmt.Errorf("parse the output of helm get metadata: %w", err)
+	}
+	return metadata, nil
+}
+
+func (c Client) exists(ctx context.Context) (bool, error) {
 	// Helm 3 lists only some states by default, and Helm 4 has no --all flag.
 	out, err := c.Run(ctx, nil, "list", "--output=json", "--filter=^"+regexp.QuoteMeta(c.Release)+"$",
 		"--deployed", "--failed", "--pending", "--superseded", "--uninstalled", "--uninstalling")
 	if err != nil {
-		return Revision{}, err
+		return false, err
 	}
-	var revisions []Revision
-	if err := json.Unmarshal(out, &revisions); err != nil {
-		return Revision{}, fmt.Errorf("parse the output of helm list: %w", err)
+	var releases []struct{}
+	if err := json.Unmarshal(out, &releases); err != nil {
+		return false, fmt.Errorf("parse the output of helm list: %w", err)
 	}
-	if len(revisions) == 0 {
-		return Revision{}, nil
-	}
-	return revisions[0], nil
+	return len(releases) > 0, nil
 }
 
 // Rendered is the result of a dry run.

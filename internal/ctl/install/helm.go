@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/ctl/helm"
@@ -29,36 +30,29 @@ type Helm struct {
 	Stdin io.Reader
 }
 
-// installed has the fields of "helm get metadata --output json" that heraldctl reads.
-type installed struct {
-	Chart        string     `json:"chart"`
-	AppVersion   string     `json:"appVersion"`
-	Dependencies []struct{} `json:"dependencies"`
-	Status       string     `json:"status"`
-	Revision     int        `json:"revision"`
-}
+// subchartSource matches the comment with which Helm introduces an object from a subchart.
+var subchartSource = regexp.MustCompile(`(?m)^# Source: [^/]+/charts/`)
 
-// mayReinstall reports whether the release is what a failed installation or uninstall --keep-history left behind.
-func (i installed) mayReinstall() bool {
-	return i.Status == "uninstalled" || (i.Status == "failed" && i.Revision == 1)
+// mayReinstall reports whether a release is what a failed installation or uninstall --keep-history left behind.
+func mayReinstall(m helm.Metadata) bool {
+	return m.Status == "uninstalled" || (m.Status == "failed" && m.Revision == 1)
 }
 
 // find returns the installed release, or the zero value if there is none. It fails for a release
 // of another chart, such as one that has Herald as a subchart: an upgrade would delete everything else in it.
-func (h *Helm) find(ctx context.Context) (installed, error) {
-	if latest, err := h.Latest(ctx); err != nil || !latest.Exists() {
-		return installed{}, err
+func (h *Helm) find(ctx context.Context) (helm.Metadata, error) {
+	found, err := h.Latest(ctx)
+	if err != nil || !found.Exists() {
+		return helm.Metadata{}, err
 	}
-	out, err := h.Run(ctx, nil, "get", "metadata", h.Release, "--output=json")
+	manifest, err := h.Run(ctx, nil, "get", "manifest", h.Release)
 	if err != nil {
-		return installed{}, err
+		return helm.Metadata{}, err
 	}
-	var found installed
-	if err := json.Unmarshal(out, &found); err != nil {
-		return installed{}, fmt.Errorf("helm get metadata: %w", err)
-	}
-	if found.Chart != "herald" || len(found.Dependencies) > 0 {
-		return installed{}, fmt.Errorf("release %s is not from Herald's own chart; manage it with Helm", h.Release)
+	// Neither sign suffices: a chart need not declare its subcharts, and a post-renderer may strip the comments.
+	hasSubcharts := len(found.Dependencies) > 0 || subchartSource.Match(manifest)
+	if found.Chart != "herald" || hasSubcharts {
+		return helm.Metadata{}, fmt.Errorf("release %s is not from Herald's own chart; manage it with Helm", h.Release)
 	}
 	return found, nil
 }
@@ -118,8 +112,9 @@ func (h *Helm) mergedValues(ctx context.Context) (values []byte, ok bool) {
 }
 
 // apply installs or upgrades the release with exactly the values that were checked.
-func (h *Helm) apply(ctx context.Context, planned *helm.Rendered) error {
-	return h.Upgrade(ctx, h.Chart, bytes.NewReader(planned.Values), "--reset-values", "--values=-")
+func (h *Helm) apply(ctx context.Context, p *Plan) error {
+	flags := append(p.installed.OverwriteFlags(), "--reset-values", "--values=-")
+	return h.Upgrade(ctx, h.Chart, bytes.NewReader(p.release.Values), flags...)
 }
 
 // printed returns a Helm command for the user to run on the release.

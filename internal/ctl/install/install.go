@@ -54,6 +54,7 @@ type Installer struct {
 // Plan is a rendered release, with the state of the cluster before it is applied.
 type Plan struct {
 	upgrade   bool
+	installed helm.Metadata
 	release   *helm.Rendered
 	workloads *workloads
 	inventory *inventory
@@ -82,11 +83,11 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if err := checkKubernetes(in.KubernetesVersion); err != nil {
 		return nil, err
 	}
-	from, err := in.requireRelease(ctx, upgrade)
+	installed, err := in.requireRelease(ctx, upgrade)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{upgrade: upgrade}
+	p := &Plan{upgrade: upgrade, installed: installed}
 	if p.inventory, err = in.readInventory(ctx); err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	}
 	// The release's own speakers do not count as another load balancer.
 	p.inventory.forget(&p.workloads.speaker)
-	in.checkCluster(ctx, p, from)
+	in.checkCluster(ctx, p)
 	return p, in.stopOnFailure()
 }
 
@@ -139,7 +140,7 @@ func (in *Installer) explainRefusal(ctx context.Context, p *Plan, refusal error)
 	return refusal
 }
 
-func (in *Installer) checkCluster(ctx context.Context, p *Plan, installedVersion string) {
+func (in *Installer) checkCluster(ctx context.Context, p *Plan) {
 	fmt.Fprintln(in.Out, "Checking the cluster")
 	in.report(kubernetesCheck, preflight.Pass("%s", in.KubernetesVersion))
 	for _, warning := range p.release.Warnings() {
@@ -152,7 +153,7 @@ func (in *Installer) checkCluster(ctx context.Context, p *Plan, installedVersion
 		in.report(nodesCheck, in.checkNodes(ctx, p))
 	}
 	if p.upgrade {
-		in.report(versionCheck, checkVersions(p.workloads, installedVersion, in.Build.Tag()))
+		in.report(versionCheck, checkVersions(p.workloads, p.installed.AppVersion, in.Build.Tag()))
 		in.report(bgpCheck, p.inventory.checkRestart())
 	}
 	// Pools and IPs outlive a release, so a new installation can change them too.
@@ -206,22 +207,21 @@ func (in *Installer) checkAssignedIPs(p *Plan) {
 	}
 }
 
-// requireRelease returns the installed version, or "" if there is no release. If exists is true (an upgrade), a missing
-// release is an error. Otherwise an existing release is an error, unless it is left over from a failed installation or
-// an uninstall.
-func (in *Installer) requireRelease(ctx context.Context, exists bool) (string, error) {
+// requireRelease returns the installed release, if any. If exists is true (an upgrade), a missing release is an error.
+// Otherwise an existing release is an error, unless it is left over from a failed installation or an uninstall.
+func (in *Installer) requireRelease(ctx context.Context, exists bool) (helm.Metadata, error) {
 	found, err := in.Helm.find(ctx)
-	version := found.AppVersion
 	switch {
 	case err != nil:
-		return "", err
-	case exists && version == "":
-		return "", fmt.Errorf("namespace %s has no Helm release named %s; check --herald-namespace and --release",
+		return found, err
+	case exists && !found.Exists():
+		return found, fmt.Errorf("namespace %s has no Helm release named %s; check --herald-namespace and --release",
 			in.Namespace, in.Helm.Release)
-	case !exists && version != "" && !found.mayReinstall():
-		return "", fmt.Errorf("namespace %s already has Herald %s; use heraldctl upgrade", in.Namespace, version)
+	case !exists && found.Exists() && !mayReinstall(found):
+		return found, fmt.Errorf("namespace %s already has Herald %s; use heraldctl upgrade",
+			in.Namespace, found.AppVersion)
 	}
-	return version, nil
+	return found, nil
 }
 
 // WriteScript writes a shell script that applies the plan with kubectl and Helm.
@@ -237,7 +237,8 @@ func (in *Installer) WriteScript(w io.Writer, p *Plan) error {
 		fmt.Fprintf(w, "  %s label namespace %s %s=privileged\n", kubectl, in.Namespace, labelPodSecurity)
 	}
 	fmt.Fprintf(w, "%s %s \\\n", in.Helm.printed("upgrade --install"), in.chartArguments(p.workloads))
-	_, err = fmt.Fprintf(w, "  --reset-values --wait --values - <<'EOF'\n%sEOF\n", values)
+	flags := append(p.installed.OverwriteFlags(), "--reset-values", "--wait")
+	_, err = fmt.Fprintf(w, "  %s --values - <<'EOF'\n%sEOF\n", strings.Join(flags, " "), values)
 	return err
 }
 
@@ -273,7 +274,7 @@ func (in *Installer) Apply(ctx context.Context, p *Plan) error {
 		return errCanceled
 	}
 	fmt.Fprintf(in.Out, "Deploying Herald %s to namespace %s\n", in.Build.Tag(), in.Namespace)
-	if err := in.Helm.apply(ctx, p.release); err != nil {
+	if err := in.Helm.apply(ctx, p); err != nil {
 		return err
 	}
 	return in.awaitRollout(ctx, p)

@@ -32,7 +32,7 @@ func (in *Installer) Uninstall(ctx context.Context, class string, dryRun bool) e
 	if err != nil {
 		return err
 	}
-	hasRelease := found.AppVersion != ""
+	hasRelease := found.Exists()
 	if hasRelease {
 		class, err = in.Helm.installedClass(ctx)
 	} else {

@@ -48,7 +48,9 @@ type fakeCluster struct {
 	t             *testing.T
 	objects       map[objectKey]string // JSON
 	releaseStatus string
-	releaseValues string // JSON
+	releaseArgs   []string // of the latest revision
+	releaseValues string   // JSON
+	editedByHand  bool     // someone has changed the release's objects with kubectl
 	heraldCrashes bool
 	problems      []status.Finding // of heraldctl status
 	// read returns the cluster as heraldctl sees it. If it is nil, there are no Services.
@@ -72,7 +74,7 @@ func newFakeCluster(t *testing.T, manifest string) *fakeCluster {
 }
 
 func (c *fakeCluster) clone() *fakeCluster {
-	return &fakeCluster{t: c.t, objects: maps.Clone(c.objects), releaseStatus: c.releaseStatus}
+	return &fakeCluster{t: c.t, objects: maps.Clone(c.objects), releaseStatus: c.releaseStatus, releaseArgs: c.releaseArgs}
 }
 
 func (c *fakeCluster) cluster() Cluster {
@@ -308,9 +310,20 @@ var (
 	metallbSpeakerKey    = objectKey{"DaemonSet", "lb", "speaker"}
 )
 
+// Answers that were recorded from Helm 4.2, with the status left open.
+const (
+	helmList = `[{"name":"herald","namespace":"lb","revision":"1","updated":"2027-01-05 12:16:51.831446078 +0000 UTC",` +
+		`"status":%q,"chart":"herald-0.1.0","app_version":"v1"}]`
+	helmMetadata = `{"name":"herald","chart":"herald","version":"0.1.0","appVersion":"v1","namespace":"lb",` +
+		`"revision":1,"status":%q,"deployedAt":"2027-01-05T12:16:46Z","applyMethod":"ssa"}`
+	helmInProgress   = "UPGRADE FAILED: another operation (install/upgrade/rollback) is in progress"
+	helmUninstalling = `UPGRADE FAILED: "herald" has no deployed releases`
+	helmConflict     = `UPGRADE FAILED: conflict occurred while applying object lb/herald-speaker apps/v1, ` +
+		`Kind=DaemonSet: Apply failed with 1 conflict: conflict with "kubectl-edit"`
+)
+
 func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]byte, error) {
 	verb := args[0]
-	blocked := c.releaseStatus == "pending-upgrade" || c.releaseStatus == "uninstalling"
 	var out string
 	switch {
 	case slices.Contains(args, "--help"):
@@ -322,26 +335,40 @@ func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]by
 	case verb == "list" && c.releaseStatus == "":
 		out = "[]"
 	case verb == "list":
-		out = fmt.Sprintf(`[{"revision": "1", "status": %q}]`, c.releaseStatus)
+		out = fmt.Sprintf(helmList, c.releaseStatus)
+	case verb == "get" && args[1] == "metadata":
+		out = fmt.Sprintf(helmMetadata, c.releaseStatus)
 	case verb == "get":
 		out = cmp.Or(c.releaseValues, "null")
 	case verb == "rollback":
-		c.releaseStatus = "deployed"
+		return nil, c.changeRelease("pending-rollback", "deployed", c.store, c.releaseArgs)
 	case verb == "uninstall":
-		return nil, c.changeRelease("uninstalling", "", func(u client.Object) { delete(c.objects, keyFor(u)) }, args)
-	case blocked:
-		return nil, errors.New("another operation is in progress")
+		return nil, c.changeRelease("uninstalling", "", c.drop, c.releaseArgs)
+	case strings.HasPrefix(c.releaseStatus, "pending-"):
+		return nil, errors.New(helmInProgress)
+	case c.releaseStatus == "uninstalling":
+		return nil, errors.New(helmUninstalling)
 	case slices.Contains(args, "--dry-run=server"):
 		out = fmt.Sprintf(`{"manifest": %q, "config": %s}`, strings.Join(heraldWorkloads(args), "\n---\n"), valuesOf(args))
-	case slices.Contains(args, sideBySideFlag):
-		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, args)
 	default:
-		if c.objects[metallbSpeakerKey] != "" && !c.fields(metallbSpeakerKey).hasNoPods() {
-			return nil, errors.New("MetalLB's speakers still use the default ports")
-		}
-		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, args)
+		return nil, c.upgradeRelease(args)
 	}
 	return []byte(out), c.serveReadOnly("helm " + verb)
+}
+
+func (c *fakeCluster) drop(obj client.Object) { delete(c.objects, keyFor(obj)) }
+
+func (c *fakeCluster) upgradeRelease(args []string) error {
+	metalLBRuns := c.objects[metallbSpeakerKey] != "" && !c.fields(metallbSpeakerKey).hasNoPods()
+	switch {
+	case metalLBRuns && !slices.Contains(args, sideBySideFlag): // Helm would succeed, but the speakers would crash
+		return errors.New("MetalLB's speakers still use the default ports")
+	case c.editedByHand && !slices.Contains(args, "--force-conflicts"):
+		return errors.New(helmConflict)
+	case c.releaseStatus == "":
+		return c.changeRelease("pending-install", "deployed", c.store, args)
+	}
+	return c.changeRelease("pending-upgrade", "deployed", c.store, args)
 }
 
 // valuesOf returns the values that these Helm arguments set, as JSON.
@@ -381,6 +408,7 @@ func (c *fakeCluster) changeRelease(during, after string, change func(client.Obj
 	setStatus := func(status string) error {
 		return c.serve(fmt.Sprintf("helm: set status %q", status), func() error {
 			c.releaseStatus = status
+			c.releaseArgs = args
 			return nil
 		})
 	}

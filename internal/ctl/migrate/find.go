@@ -55,7 +55,7 @@ type Found struct {
 	// Herald is the DaemonSet of Herald's speakers or, if there are no speakers at all, the controller's Deployment.
 	Herald Workload
 	// HeraldRelease is the latest revision of Herald's Helm release.
-	HeraldRelease helm.Revision
+	HeraldRelease helm.Metadata
 	// Deleting is true once --finish has begun to delete MetalLB. A rollback is no longer possible.
 	Deleting bool
 

@@ -41,6 +41,17 @@ func TestForcedRollbackRemovesCrashingHerald(t *testing.T) {
 	})
 }
 
+func TestRollbackOverwritesManualEdits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		saved := filepath.Join(t.TempDir(), "saved.yaml")
+		c := newFakeCluster(t, nativeMetalLB)
+		c.must(migrateTo(c, Takeover, saved))
+		c.editedByHand = true
+		c.must(migrateTo(c, Rollback, saved))
+	})
+}
+
 func TestResumeDoesNotDropValues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -129,24 +130,30 @@ func (r release) upgrade(policy valuesPolicy, overrides ...string) action {
 	return action{
 		description: description,
 		run: func(ctx context.Context, c Cluster) error {
-			if err := r.completePending(ctx, c); err != nil {
+			h := c.helmClient(r.namespace)
+			latest, err := h.Latest(ctx)
+			if err != nil {
 				return err
 			}
-			return c.helmClient(r.namespace).Upgrade(ctx, r.options.Chart, nil, r.upgradeFlags(policy, overrides)...)
+			if err := r.completePending(ctx, c, latest); err != nil {
+				return err
+			}
+			flags := append(latest.OverwriteFlags(), r.upgradeFlags(policy, overrides)...)
+			return h.Upgrade(ctx, r.options.Chart, nil, flags...)
 		},
 	}
 }
 
 // completePending unblocks a release that Helm left pending because it lost the API server. A rollback to the pending
 // revision itself applies that revision again, and keeps its values.
-func (r release) completePending(ctx context.Context, c Cluster) error {
-	h := c.helmClient(r.namespace)
-	latest, err := h.Latest(ctx)
-	if err != nil || !latest.Pending() {
-		return err
+func (r release) completePending(ctx context.Context, c Cluster, latest helm.Metadata) error {
+	if !latest.Pending() {
+		return nil
 	}
-	c.Warn(fmt.Sprintf("Helm release %s is still %s; reapplying revision %s", h.Release, latest.Status, latest.Number))
-	_, err = h.Run(ctx, nil, "rollback", h.Release, latest.Number)
+	c.Warn(fmt.Sprintf("Helm release %s is still %s; reapplying revision %d",
+		releaseName, latest.Status, latest.Revision))
+	args := append([]string{"rollback", releaseName, strconv.Itoa(latest.Revision)}, latest.OverwriteFlags()...)
+	_, err := c.helmClient(r.namespace).Run(ctx, nil, args...)
 	return err
 }
 
