@@ -34,7 +34,7 @@ func TestOverloadEnds(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			w := &world{Cluster: newSlowCluster(4000, tc.millicores), fail: t.Fatalf}
+			w := &world{Cluster: newSlowCluster(3, 4000, tc.millicores), fail: t.Fatalf}
 			before := w.AllAnswering()
 			w.interrupt("n1", tc.set, 10*time.Second)
 			w.Run(tc.settleTime)
@@ -45,6 +45,33 @@ func TestOverloadEnds(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The heartbeats of slow speakers have old echoes, which must not make the larger side of a partition yield. It still
+// loses the VIPs whose claims take longer than liveness.PartitionMemory to cross.
+func TestSlowLargerSideKeepsMostVIPs(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: one goroutine runs all nodes, so the race detector only makes it slow")
+	}
+	const vips = 2000
+	c := newSlowCluster(5, vips, 24)
+	c.Run(12 * time.Second)
+	smallSide := c.Nodes()[:2]
+	setPorts(c, smallSide, sim.LAN, sim.Partitioned)
+	c.Run(12 * time.Second)
+	before := c.AllAnswering()
+	setPorts(c, smallSide, sim.LAN, sim.Forwarding)
+	c.Run(time.Minute)
+	lost := 0
+	for vip, owners := range c.AllAnswering() {
+		if !slices.Equal(owners, without(before[vip], smallSide...)) {
+			lost++
+		}
+	}
+	if lost > vips/3 {
+		t.Errorf("%d of %d VIPs have left their owner on the larger side", lost, vips)
 	}
 }
 
@@ -138,11 +165,11 @@ func TestStuckSpeakerLosesItsVIPs(t *testing.T) {
 	})
 }
 
-// newSlowCluster returns three converged speakers with default timers, whose CPU is limited from now on.
-func newSlowCluster(vips int, millicores float64) *sim.Cluster {
+// newSlowCluster returns converged speakers with default timers, whose CPU is limited from now on.
+func newSlowCluster(nodes, vips int, millicores float64) *sim.Cluster {
 	c := sim.New(sim.Config{
 		Seed:         1,
-		Nodes:        3,
+		Nodes:        nodes,
 		Large:        true,
 		DeadInterval: liveness.DefaultDeadInterval,
 		ProxyTimeout: election.DefaultProxyTimeout,
