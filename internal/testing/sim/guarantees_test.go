@@ -122,6 +122,7 @@ const (
 	longOutage       flaw = "a VIP is unanswered for more than 6 s after the last change"
 	longConflict     flaw = "a VIP has two owners for more than 3 s"
 	smallerSideWins  flaw = "the smaller side wins a short partition"
+	largerSideYields flaw = "the smaller side wins a long partition"
 	staleClient      flaw = "an idle client waits for the periodic announcement"
 )
 

@@ -22,7 +22,7 @@ const (
 )
 
 // TestLongHistories is TestHistories with partitions, one-way faults and hung nodes, in clusters of up to 30 nodes.
-// It also checks that VIPs leave a hung node in time, and that the larger side wins a partition.
+// It also checks that VIPs leave a hung node in time.
 func TestLongHistories(t *testing.T) {
 	t.Parallel()
 	runHistories(t, runLongHistory, max(1, *seedCount/20), budgets{
@@ -32,6 +32,7 @@ func TestLongHistories(t *testing.T) {
 		longConflict:     1.0 / 170,
 		longOutage:       1.0 / 700,
 		smallerSideWins:  1.0 / 300,
+		largerSideYields: 1.0 / 10_000,
 		staleClient:      1.0 / 330,
 	})
 }
@@ -126,8 +127,11 @@ func (h *history) endsPartition(move sim.Move) bool {
 	})
 }
 
-// wantLargerSideToWin is called as a partition ends. It checks that the VIPs stay where the larger side has them.
-// If the speakers have had no time to count the sides, a VIP that does not is only a flaw.
+// wantLargerSideToWin is called as a partition ends. It notes a flaw if a VIP leaves its owner on the larger side.
+//
+// That is more likely if the speakers have had no time to count the sides. In a long partition, it happens if all
+// reference hosts of the owner are on the other side. The owner is then isolated until it has found more distant nodes,
+// and a node with a recent outage yields.
 func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 	larger := h.allExcept(farSide...)
 	if len(larger) == len(farSide) {
@@ -136,7 +140,10 @@ func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 	if len(larger) < len(farSide) {
 		larger = farSide
 	}
-	isShort := h.Now()-begin < h.countingTime()
+	kind := largerSideYields
+	if h.Now()-begin < h.countingTime() {
+		kind = smallerSideWins
+	}
 	before := h.AllAnswering()
 	h.After(settleTime, func() {
 		if !h.undisturbed(begin) {
@@ -147,12 +154,8 @@ func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 			if len(owners) == 0 || slices.Contains(owners, h.Owner(g.Key)) {
 				continue
 			}
-			text := fmt.Sprintf("at %v, %v is on %s, but the larger side had it on %v", h.Now(), g.Key, h.Owner(g.Key), owners)
-			if isShort {
-				h.outcome.noteFlaw(smallerSideWins, "%s", text)
-			} else {
-				h.fail("%s", text)
-			}
+			h.outcome.noteFlaw(kind, "at %v, %v is on %s, but the larger side had it on %v",
+				h.Now(), g.Key, h.Owner(g.Key), owners)
 		}
 	})
 }
