@@ -43,7 +43,7 @@ func VIPFlags(c *controlplane.Config) *pflag.FlagSet {
 		"node-to-node TCP and UDP port; also uses the next UDP port")
 	f.StringVar(&c.KeyFile, "key-file", controlplane.DefaultKeyFile,
 		"file with the shared key that the nodes use to authenticate each other")
-	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.MinDeadInterval,
+	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.DefaultDeadInterval,
 		"how long a node may be silent before the VIP moves, 250ms to 10s")
 	f.Var(addresses{list: &c.Routers}, "bgp-router",
 		"routers to advertise the VIP to (default: L2 mode)")

@@ -28,7 +28,7 @@ func config() Config {
 		Port:          DefaultPort,
 		APIPort:       DefaultAPIPort,
 		KeyFile:       DefaultKeyFile,
-		FailoverAfter: liveness.MinDeadInterval,
+		FailoverAfter: liveness.DefaultDeadInterval,
 	}
 }
 
@@ -117,10 +117,14 @@ func (c *cluster) start(n *node) {
 	host := Host{Name: "host", Attachment: n.attachment, Served: n.served, Unsupported: n.unsupported}
 	n.machine = New(c.now, c.cfg, host)
 	n.engine = election.New(election.Config{
-		Self: Name(
-			n.attachment.Addr(),
-		), Addr: n.attachment.Addr(), ProxyTimeout: election.DefaultProxyTimeout,
-		Liveness: liveness.Config{Clock: uint64(c.now.UnixNano()) + uint64(n.mac()[5])<<52, CheckUserSpace: true},
+		Self:         Name(n.attachment.Addr()),
+		Addr:         n.attachment.Addr(),
+		ProxyTimeout: election.DefaultProxyTimeout,
+		Liveness: liveness.Config{
+			DeadInterval:   c.cfg.FailoverAfter,
+			Clock:          uint64(c.now.UnixNano()) + uint64(n.mac()[5])<<52,
+			CheckUserSpace: true,
+		},
 	})
 	n.engine.Tick(c.now)
 	n.engine.SetInterfaces(

@@ -159,8 +159,10 @@ func (m *Machine) Step(now time.Time) Work {
 func (m *Machine) updatePeers(now time.Time) (peers, reachable []*peer) {
 	maps.DeleteFunc(m.peers, func(_ netip.Addr, p *peer) bool { return now.Sub(p.lastHello) >= Retention })
 	peers = m.sortedPeers()
+	// Giving up on the owner resets this node's connections to it, so a pause that moves no VIP must not cause that.
+	timeout := max(DeadInterval, HelloInterval+m.cfg.FailoverAfter) + m.recoveryTime
 	for _, p := range peers {
-		p.Unreachable = now.Sub(p.lastHello) >= DeadInterval+m.recoveryTime
+		p.Unreachable = now.Sub(p.lastHello) >= timeout
 		if !p.Unreachable {
 			reachable = append(reachable, p)
 		}

@@ -62,6 +62,14 @@ func TestVIPDoesNotMove(t *testing.T) {
 			owner.frozen = false
 			owner.health = Ready
 		},
+		"a snapshot stops the owner's VM for almost the dead interval": func(c *cluster, owner *node, _ []*node) {
+			owner.freeze()
+			owner.off = true
+			c.run(1900 * time.Millisecond)
+			owner.off = false
+			owner.frozen = false
+			owner.health = Ready
+		},
 		"all restart in turn": func(c *cluster, _ *node, _ []*node) {
 			for _, n := range c.nodes {
 				n.kill()
@@ -132,7 +140,7 @@ func TestVIPMoves(t *testing.T) {
 		happens func(owner *node)
 		within  time.Duration
 	}{
-		"the node loses its power":   {(*node).powerOff, 500 * time.Millisecond},
+		"the node loses its power":   {(*node).powerOff, 2500 * time.Millisecond},
 		"its server is killed":       {func(n *node) { n.health = NotListening }, 700 * time.Millisecond},
 		"its server hangs":           {func(n *node) { n.health = NotResponding }, 4500 * time.Millisecond},
 		"its server is not ready":    {func(n *node) { n.health = Responding }, 4500 * time.Millisecond},
@@ -516,7 +524,7 @@ func TestNodeLosesItsIP(t *testing.T) {
 	owner.firewalled = true
 	owner.key = 1
 	owner.machine.SetInterfaces(nil)
-	c.run(time.Second)
+	c.run(c.cfg.FailoverAfter + HelloInterval) // before a backup takes over
 	if owner.serves {
 		t.Error("it still answers for the address")
 	}
@@ -533,18 +541,37 @@ func TestHellosWaitForTheBond(t *testing.T) {
 	n.machine.SetInterfaces([]CandidateNIC{
 		{Name: n.attachment.Interface, MAC: n.mac(), Addrs: n.attachment.Own, RecoveryTime: recoveryTime},
 	})
-	missesOwner := func() bool {
-		return slices.ContainsFunc(n.machine.Status().Nodes, func(peer Node) bool { return peer.Unreachable })
-	}
 	owner.kill()
 	c.run(recoveryTime)
-	if missesOwner() {
+	if n.missesPeer() {
 		t.Error("the owner is unreachable while a bond may be recovering")
 	}
-	c.run(DeadInterval + Interval)
-	if !missesOwner() {
+	c.run(c.cfg.FailoverAfter + HelloInterval + Interval)
+	if !n.missesPeer() {
 		t.Error("the owner is still reachable")
 	}
+}
+
+// For the same reason, a pause that is too short for a failover must not make the owner unreachable.
+func TestHellosWaitForTheFailover(t *testing.T) {
+	t.Parallel()
+	cfg := config()
+	cfg.FailoverAfter = 5 * time.Second
+	c := converged(t, cfg)
+	owner, others := c.owner()
+	owner.powerOff()
+	c.run(cfg.FailoverAfter - tick)
+	if others[0].missesPeer() {
+		t.Error("the owner is unreachable before the failover time")
+	}
+	c.run(HelloInterval + Interval)
+	if !others[0].missesPeer() {
+		t.Error("the owner is still reachable")
+	}
+}
+
+func (n *node) missesPeer() bool {
+	return slices.ContainsFunc(n.machine.Status().Nodes, func(peer Node) bool { return peer.Unreachable })
 }
 
 // TestNodesLoseSecondFamily: when no node has IPv6 any more, IPv4 still follows the API servers.

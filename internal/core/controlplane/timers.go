@@ -14,7 +14,8 @@ const (
 	HelloInterval = 250 * time.Millisecond
 	// DiscoveryInterval is how often to look for neighbors that are unknown or unreachable.
 	DiscoveryInterval = 4 * HelloInterval
-	// DeadInterval is how long a neighbor may be silent. Between nodes, the recovery time of a bond is added.
+	// DeadInterval is how long a neighbor may be silent. Between nodes, Config.FailoverAfter and the recovery time of a
+	// bond extend it.
 	DeadInterval = 8 * HelloInterval
 	// RestartGrace is how long a neighbor may be restarting before its absence is reported as a problem.
 	RestartGrace = 15 * time.Second
