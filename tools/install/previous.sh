@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 # A tag or a commit. The release workflow updates it.
-previous=b4f748e403a238159368bf9f2a4e166003231363
+previous=b857e2fccac1a9534ecc79a3ceb22fd6236b420c
 
 if ! git cat-file -e "$previous^{commit}" 2>/dev/null; then
 	echo "no upgrade is tested: this clone lacks the previous release, $previous. To get it: git fetch --unshallow --tags" >&2
