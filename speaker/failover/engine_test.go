@@ -98,7 +98,9 @@ func (p *pair) plan(g announce.Group) {
 		delete(peers, name)
 		groups := []announce.Group{g}
 		if name != "a" {
-			groups[0].TerminatingPorts = nil // a plan has only those of its own node
+			// A plan has these only for its own node.
+			groups[0].KeepsTerminating = false
+			groups[0].TerminatingPorts = nil
 		}
 		plan := election.Plan{Groups: groups, Nodes: []model.NodeName{"a", "b"}, Speakers: peers}
 		n.engine.SetPlan(Plan{Plan: plan})
@@ -284,7 +286,8 @@ var podPort = netip.MustParseAddrPort("10.1.0.1:80")
 // rollout returns a group with externalTrafficPolicy Local, whose Pod on a is terminating. There is a new one on b.
 func rollout(ports ...netip.AddrPort) announce.Group {
 	return announce.Group{
-		Local: true, Candidates: candidates("b"), Terminating: candidates("a"), TerminatingPorts: ports,
+		Local: true, Candidates: candidates("b"), Terminating: candidates("a"),
+		KeepsTerminating: true, TerminatingPorts: ports,
 	}
 }
 
@@ -324,7 +327,10 @@ func TestTerminatingPodRefuses(t *testing.T) {
 func TestTerminatingPodOfSharerKeepsVIP(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, p *pair) {
-		g := announce.Group{Local: true, Candidates: candidates("a", "b"), TerminatingPorts: []netip.AddrPort{podPort}}
+		g := announce.Group{
+			Local: true, Candidates: candidates("a", "b"),
+			KeepsTerminating: true, TerminatingPorts: []netip.AddrPort{podPort},
+		}
 		g.Candidates[1].Score = 1 << 16
 		p.plan(g)
 		p.expect(t, time.Minute, "a probes [10.1.0.1:80]")
@@ -342,10 +348,13 @@ func (p *pair) forget(line string) {
 	p.events = slices.DeleteFunc(p.events, func(l string) bool { return l == line })
 }
 
+// Nothing shows that a UDP server has stopped, so it keeps the VIP until its endpoint no longer serves.
 func TestTerminatingPodWithoutTCPPorts(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, p *pair) {
 		p.plan(rollout())
+		p.expect(t, 2*time.Minute)
+		p.plan(announce.Group{Local: true, Candidates: candidates("b")})
 		p.expect(t, 100*time.Millisecond, "b answers", "b claims", "a stops")
 	})
 }

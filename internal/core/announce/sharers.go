@@ -134,7 +134,7 @@ func (r *Result) setCandidates(g *Group, p placement, selected []Candidate) {
 		g.HealthPort = oldest.HealthPort
 		g.Candidates, g.Terminating = splitByEndpoints(selected, oldest.Endpoints)
 		if _, ok := findCandidate(g.Terminating, r.Self); ok {
-			g.TerminatingPorts = oldest.TerminatingPorts[r.Self]
+			r.keepForTerminating(g, oldest)
 		}
 	}
 	if p.isRanked() {
@@ -163,8 +163,16 @@ func (r *Result) rankCandidates(g *Group, p placement, selected []Candidate) {
 	g.HealthPort = p.firstServed(r.Self).HealthPort
 	// The oldest Service that the node does not serve decides its rank. So that one's terminating Pod keeps the VIP.
 	if i := slices.IndexFunc(p, func(svc *part) bool { return !servesOn(svc.Service, r.Self) }); i >= 0 {
-		g.TerminatingPorts = p[i].TerminatingPorts[r.Self]
+		r.keepForTerminating(g, p[i].Service)
 	}
+}
+
+// keepForTerminating lets Self keep a group for the terminating endpoints of a Service that has no ready one there.
+func (r *Result) keepForTerminating(g *Group, svc *model.Service) {
+	g.KeepsTerminating = slices.ContainsFunc(svc.Endpoints, func(e model.NodeEndpoints) bool {
+		return e.Node == r.Self && e.Terminating > 0
+	})
+	g.TerminatingPorts = svc.TerminatingPorts[r.Self]
 }
 
 // Preference returns the part of the Score that comes from preferredNodeSelectors.

@@ -111,6 +111,24 @@ func TestTerminatingPodOfNewerSharer(t *testing.T) {
 	}
 }
 
+func TestKeepsTerminatingWithoutTCPPorts(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, web, mail string
+		want            bool
+	}{
+		{"the same Pods", "local eps=n1~,n2", "local eps=n1~,n2", true},
+		{"beside a ready Pod", "local eps=n1,n1~,n2", "local eps=n1,n1~,n2", false},
+		{"on another node", "local eps=n1,n2~", "local eps=n1,n2~", false},
+		{"a newer sharer's Pod", "local consents eps=n1,n2", "local consents eps=n1~,n2", true},
+		{"a newer sharer without a Pod here", "local consents eps=n1,n2", "local consents eps=n2", false},
+	} {
+		if got := announce.Plan(sharers(t, tt.web, tt.mail), "n1").Groups[0].KeepsTerminating; got != tt.want {
+			t.Errorf("%s: KeepsTerminating is %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
 // hostRoutes returns an advertisement of all pools.
 func hostRoutes(name string) model.BGPAdvertisement {
 	return model.BGPAdvertisement{Name: name, Scope: model.Scope{AllPools: true}, AggregationLength: 32}

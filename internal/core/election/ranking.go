@@ -229,7 +229,7 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	own.eligible = canKeep
 	own.requested = g.Move.To == rk.cfg.Self // for as long as the annotation stays
 	switch {
-	case len(g.TerminatingPorts) > 0: // cleared when they stop accepting connections; see TerminatingEndpoints
+	case g.KeepsTerminating: // cleared when they stop accepting connections; see TerminatingEndpoints
 		own.score = math.MaxInt
 	case own.score < 0: // all endpoints on this node are terminating
 		own.score = -1 // below every node with a ready endpoint, and above all others

@@ -22,12 +22,13 @@ const terminatingPenalty = 1 << 24
 //
 // Despite that score, an owner keeps the group for as long as its Pods accept new connections. This has to be tested,
 // because many servers close their ports as soon as they start terminating. The caller connects to PortsToProbe, and
-// reports failures to ProbeFailed. The next Apply then clears the group's TerminatingPorts, which makes the owner start
-// a switchover (see ranker.rankAsOwner).
+// reports failures to ProbeFailed. The next Apply then clears the group's KeepsTerminating, which makes the owner start
+// a switchover (see ranker.rankAsOwner). Without a TCP port to test, the owner keeps the group for as long as the
+// endpoints are serving, as with MetalLB.
 //
 // The zero value is ready to use. It is not safe for concurrent use.
 type TerminatingEndpoints struct {
-	// held are the groups of the last Apply that have TerminatingPorts.
+	// held are the groups of the last Apply that still have KeepsTerminating.
 	held []*announce.Group
 	// failed has the ports that have failed a probe, for as long as a group lists them.
 	failed map[netip.AddrPort]bool
@@ -38,7 +39,7 @@ func (t *TerminatingEndpoints) Apply(groups []announce.Group) []announce.Group {
 	failedEarlier := t.failed
 	t.failed = map[netip.AddrPort]bool{}
 	t.held = nil
-	isAffected := func(g announce.Group) bool { return len(g.Terminating) > 0 || len(g.TerminatingPorts) > 0 }
+	isAffected := func(g announce.Group) bool { return len(g.Terminating) > 0 || g.KeepsTerminating }
 	if !slices.ContainsFunc(groups, isAffected) {
 		return groups
 	}
@@ -55,20 +56,16 @@ func (t *TerminatingEndpoints) Apply(groups []announce.Group) []announce.Group {
 	return adjusted
 }
 
-// checkPorts clears a group's TerminatingPorts if any of them has failed. Otherwise, a group with such ports is added
-// to t.held.
+// checkPorts clears a group's KeepsTerminating if any of its ports has failed. Otherwise it adds the group to t.held.
 func (t *TerminatingEndpoints) checkPorts(g *announce.Group, failed map[netip.AddrPort]bool) {
-	holds := len(g.TerminatingPorts) > 0
 	for _, port := range g.TerminatingPorts {
 		if failed[port] {
 			t.failed[port] = true
-			holds = false
+			g.KeepsTerminating = false
 		}
 	}
-	if holds {
+	if g.KeepsTerminating {
 		t.held = append(t.held, g)
-	} else {
-		g.TerminatingPorts = nil
 	}
 }
 

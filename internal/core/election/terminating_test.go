@@ -65,22 +65,23 @@ func TestTerminatingPorts(t *testing.T) {
 	var m election.TerminatingEndpoints
 	ports := []netip.AddrPort{netip.MustParseAddrPort("10.1.0.1:80"), netip.MustParseAddrPort("10.1.0.1:443")}
 	plan := []announce.Group{local("n2", "n1")}
+	plan[0].KeepsTerminating = true
 	plan[0].TerminatingPorts = ports
-	expect := func(what string, state election.State, kept, probed []netip.AddrPort) {
+	expect := func(what string, state election.State, kept bool, probed []netip.AddrPort) {
 		t.Helper()
 		out := m.Apply(plan)
-		if got := out[0].TerminatingPorts; !slices.Equal(got, kept) {
-			t.Errorf("%s: the group has the ports %v, want %v", what, got, kept)
+		if got := out[0].KeepsTerminating; got != kept {
+			t.Errorf("%s: KeepsTerminating is %t, want %t", what, got, kept)
 		}
 		if got := m.PortsToProbe(func(netip.Addr) election.State { return state }); !slices.Equal(got, probed) {
 			t.Errorf("%s: %v are probed, want %v", what, got, probed)
 		}
 	}
-	expect("a backup", election.Backup, ports, nil)
-	expect("the owner", election.Owner, ports, ports)
+	expect("a backup", election.Backup, true, nil)
+	expect("the owner", election.Owner, true, ports)
 	m.ProbeFailed(ports[1])
-	expect("after a failure", election.Owner, nil, nil)
-	expect("with the next plan", election.Owner, nil, nil)
+	expect("after a failure", election.Owner, false, nil)
+	expect("with the next plan", election.Owner, false, nil)
 	m.Apply([]announce.Group{local("n1 n2", "")})
-	expect("another Pod with the same IP", election.Owner, ports, ports)
+	expect("another Pod with the same IP", election.Owner, true, ports)
 }
