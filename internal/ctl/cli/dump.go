@@ -3,9 +3,10 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -15,7 +16,8 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
-const dumpLong = `Writes the cluster's state to a new FILE or standard output, for use with --from.
+const dumpLong = `Writes the cluster's state to a new FILE, for use with --from. If FILE is - or missing, it
+writes to standard output.
 
 The dump contains names, labels, addresses, and Herald's and MetalLB's annotations, but no Secrets or
 passwords. Sharing keys are replaced by aliases. Review it before sharing.`
@@ -32,7 +34,7 @@ func dumpCommand(s *source) *cobra.Command {
 		Example: dumpExample,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file := ""
+			file := standardStream
 			if len(args) == 1 {
 				file = args[0]
 			}
@@ -42,15 +44,11 @@ func dumpCommand(s *source) *cobra.Command {
 				return err
 			}
 			printNotes(cmd, c)
-			var b bytes.Buffer
-			if err := cluster.Write(&b, c, cmp.Or(format, formatOf(file))); err != nil {
-				return err
+			write := func(w io.Writer) error { return cluster.Write(w, c, cmp.Or(format, formatOf(file))) }
+			if file == standardStream {
+				return write(cmd.OutOrStdout())
 			}
-			if file == "" {
-				_, err := b.WriteTo(cmd.OutOrStdout())
-				return err
-			}
-			return createFile(file, b.Bytes())
+			return createFile(file, write)
 		},
 	}
 	cmd.Flags().StringVarP(&format, "output", "o", "", "yaml or json (default: json for *.json, otherwise yaml)")
@@ -65,15 +63,14 @@ func formatOf(file string) string {
 	return "yaml"
 }
 
-// createFile writes a new file that only the user can read. It fails if the file exists.
-func createFile(file string, data []byte) error {
+// createFile writes a new file that only the user can read. It fails if the file exists, and leaves no partial file.
+func createFile(file string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("create the dump: %w", err)
 	}
-	if _, err := f.Write(data); err != nil {
-		f.Close()
-		return fmt.Errorf("write the dump: %w", err)
+	if err := errors.Join(write(f), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(file))
 	}
-	return f.Close()
+	return nil
 }

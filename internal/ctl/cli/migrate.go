@@ -83,6 +83,8 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 		return fmt.Errorf("%q: put -- before the arguments for helm", helmArgs[0])
 	case m.back && m.finish:
 		return errors.New("--back and --finish are mutually exclusive")
+	case o.Saved == standardStream:
+		return errors.New("--saved must name a file, because a rollback reads it again")
 	case m.back:
 		o.Goal = migrate.Rollback
 	case m.finish:

@@ -121,6 +121,7 @@ func TestUsageErrors(t *testing.T) {
 		"explain pool main":                         `cannot explain "pool"`,
 		"drain":                                     "specify one node",
 		"drain node1 --wait --undo":                 "none of the others can be",
+		"migrate --saved -":                         "--saved must name a file",
 		"dump a b":                                  "accepts at most 1 arg",
 	} {
 		t.Run(args, func(t *testing.T) {
@@ -156,6 +157,27 @@ func TestDumpToFile(t *testing.T) {
 		if _, _, err := run(t, "dump", file, "--kubeconfig", kubeconfig); err == nil {
 			t.Errorf("%s was overwritten", name)
 		}
+	}
+}
+
+func TestDumpToStandardOutput(t *testing.T) {
+	t.Parallel()
+	kubeconfig := serve(t, func(string) string { return "" })
+	stdout, _, err := run(t, "dump", "-", "--kubeconfig", kubeconfig)
+	if err != nil || !strings.HasPrefix(stdout, "format: heraldlb.io/dump/v1\n") {
+		t.Errorf("got error %v, and output %q", err, stdout)
+	}
+}
+
+func TestFailedDumpLeavesNoFile(t *testing.T) {
+	t.Parallel()
+	kubeconfig := serve(t, func(string) string { return "" })
+	file := filepath.Join(t.TempDir(), "cluster.xml")
+	if _, _, err := run(t, "dump", file, "-o", "xml", "--kubeconfig", kubeconfig); err == nil {
+		t.Error("an unknown format was accepted")
+	}
+	if _, err := os.Stat(file); err == nil {
+		t.Error("the file exists")
 	}
 }
 

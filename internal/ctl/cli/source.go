@@ -21,6 +21,9 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
+// standardStream is the file name that stands for standard input or output.
+const standardStream = "-"
+
 // source reads the cluster or a dump. It holds the values of the flags that say which, and how.
 type source struct {
 	build charts.Build
@@ -129,7 +132,7 @@ func (s *source) loadDump(cmd *cobra.Command) (*cluster.State, error) {
 		return nil, fmt.Errorf("--%s cannot be used with --from: it applies only to a live cluster", name)
 	}
 	in := cmd.InOrStdin()
-	if s.from != "-" {
+	if s.from != standardStream {
 		f, err := os.Open(s.from)
 		if err != nil {
 			return nil, fmt.Errorf("--from: %w", err)

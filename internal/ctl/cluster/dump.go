@@ -3,76 +3,113 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Write writes a dump, which commands can read with --from in place of a cluster. The format is json or yaml.
 func Write(w io.Writer, c *State, format string) error {
 	c = new(*c)
 	c.Services = withoutSharingKeys(c.Services)
-	var data []byte
 	var err error
 	switch format {
 	case "json":
-		data, err = json.MarshalIndent(c, "", "  ")
-		data = append(data, '\n')
+		encoder := json.NewEncoder(w)
+		encoder.SetIndent("", "  ")
+		err = encoder.Encode(c)
 	case "yaml":
-		data, err = yaml.Marshal(c)
+		err = writeYAML(w, c)
 	default:
 		return fmt.Errorf("the dump format must be yaml or json, not %q", format)
 	}
 	if err != nil {
-		return fmt.Errorf("encode the dump: %w", err)
-	}
-	if _, err := w.Write(data); err != nil {
 		return fmt.Errorf("write the dump: %w", err)
 	}
 	return nil
 }
 
-// withoutSharingKeys returns copies of the Services in which the keys are replaced by aliases. It also removes the
-// condition with a digest of the key, from which the key could be guessed.
+// withoutSharingKeys returns shallow copies of the Services in which the keys are replaced by aliases. It also removes
+// the condition with a digest of the key, from which the key could be guessed.
 func withoutSharingKeys(services []*corev1.Service) (out []*corev1.Service) {
 	aliases := model.KeyAliases{}
 	hasDigest := func(c metav1.Condition) bool { return strings.HasPrefix(c.Type, api.ConditionPrefixSharing) }
 	for _, svc := range services {
-		svc = svc.DeepCopy()
+		svc = new(*svc)
+		svc.Annotations = maps.Clone(svc.Annotations)
 		for name, value := range svc.Annotations {
 			if strings.Contains(strings.ToLower(name), "shar") { // allow-shared-ip, sharing-key, and most misspellings
 				svc.Annotations[name] = aliases.Of(strings.TrimSpace(value))
 			}
 		}
-		svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, hasDigest)
+		svc.Status.Conditions = slices.DeleteFunc(slices.Clone(svc.Status.Conditions), hasDigest)
 		out = append(out, svc)
 	}
 	return out
 }
 
-// Load reads a dump in JSON or YAML. It returns an error if the version of the dump's layout is not Format.
+// ReadText reads a file to its end, and returns it as UTF-8. Windows tools add a byte order mark, or write UTF-16.
+func ReadText(r io.Reader) ([]byte, error) {
+	return io.ReadAll(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))
+}
+
+// Load reads a dump in JSON or YAML. It returns an error unless the dump is complete, and its layout is Format.
 func Load(r io.Reader) (*State, error) {
-	data, err := io.ReadAll(r)
+	text, err := ReadText(r)
 	if err != nil {
 		return nil, fmt.Errorf("read the dump: %w", err)
 	}
-	c := &State{}
-	if err := yaml.Unmarshal(data, c); err != nil {
-		return nil, fmt.Errorf("not a valid dump (create one with heraldctl dump): %w", err)
-	}
-	if c.Format != Format {
+	c, err := decode(text)
+	switch {
+	case err != nil && bytes.Contains(text, []byte(formatPrefix)):
+		return nil, fmt.Errorf("the dump is cut off or damaged: %w", err)
+	case err != nil || !strings.HasPrefix(c.Format, formatPrefix):
+		return nil, errors.New("not a dump: create one with heraldctl dump")
+	case c.Taken.IsZero():
+		return nil, errors.New(`the dump is cut off: its last field, "taken", is missing`)
+	case c.Format != Format:
 		return nil, fmt.Errorf("the dump has format %q, but this heraldctl reads %q: "+
 			"use the same heraldctl version for both", c.Format, Format)
+	case c.hasEmptyItem():
+		return nil, errors.New("the dump is damaged: a list has an empty item")
 	}
 	c.restoreDecodeErrors()
 	return c, nil
+}
+
+// decode parses JSON or YAML.
+func decode(text []byte) (*State, error) {
+	c := &State{}
+	if utilyaml.IsJSONBuffer(text) {
+		return c, json.Unmarshal(text, c)
+	}
+	if converted, ok := toJSONInPieces(text); ok && json.Unmarshal(converted, c) == nil {
+		return c, nil
+	}
+	c = &State{}
+	return c, yaml.Unmarshal(text, c)
+}
+
+// hasEmptyItem reports whether a list of objects contains null.
+func (c *State) hasEmptyItem() bool {
+	isNull := func(obj snapshot.Object) bool { return reflect.ValueOf(obj).IsNil() }
+	hasNull := func(list snapshot.List) bool { return slices.ContainsFunc(list.Items(), isNull) }
+	return slices.ContainsFunc(c.Lists(), hasNull) || slices.Contains(c.APIServers, nil)
 }

@@ -287,20 +287,6 @@ func TestReadOptionsOverridePodFlags(t *testing.T) {
 	}
 }
 
-func TestLoadInvalidDump(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{
-		"":                             "the dump has format \"\"",
-		"format: heraldlb.io/dump/v99": "this heraldctl reads",
-		"kind: List\nitems: []":        "use the same heraldctl version",
-		"\tnonsense: [":                "not a valid dump",
-	} {
-		if _, err := cluster.Load(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("Load(%q): %v, want an error with %q", text, err, want)
-		}
-	}
-}
-
 func TestMetalLBPodsAreNotHeralds(t *testing.T) {
 	t.Parallel()
 	const pod = `

@@ -18,12 +18,13 @@ import (
 )
 
 // Format identifies the layout of a dump. It changes when an older heraldctl could misread the file.
-const Format = "heraldlb.io/dump/v1"
+const Format = formatPrefix + "v1"
+
+const formatPrefix = "heraldlb.io/dump/"
 
 // State is a snapshot of a cluster, and the content of a dump. Its lists are sorted by namespace and name.
 type State struct {
-	Format string      `json:"format"`
-	Taken  metav1.Time `json:"taken"`
+	Format string `json:"format"`
 
 	// Namespace is Herald's own.
 	Namespace string `json:"namespace"`
@@ -53,6 +54,9 @@ type State struct {
 
 	// Remembered are the deleted or displaced Services that can get their IPs back.
 	Remembered []RememberedService `json:"remembered,omitempty"`
+
+	// Taken is the time of the snapshot. It must stay the last field: a dump that lacks it was cut off.
+	Taken metav1.Time `json:"taken"`
 }
 
 // RememberedService is a deleted or displaced Service, with the IPs that the controller keeps for it until a deadline.
