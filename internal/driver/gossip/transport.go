@@ -200,16 +200,17 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.addr.Addr().AsSlice(), int(t.addr.Port()), nil
 }
 
-// WriteTo implements memberlist.Transport.
+// WriteTo implements memberlist.Transport. A failure to send must be an unwrapped net.OpError, as net.UDPConn returns.
+// After any other error, memberlist abandons its probe, so it would never suspect a peer whose route is gone.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
-	if err == nil {
-		err = t.udp.send(b, to)
-	}
 	if err != nil {
-		err = fmt.Errorf("send a datagram to %s: %w", addr, err)
+		return time.Now(), fmt.Errorf("send a datagram to %s: %w", addr, err)
 	}
-	return time.Now(), err
+	if err := t.udp.send(b, to); err != nil {
+		return time.Now(), &net.OpError{Op: "write", Net: "udp", Addr: net.UDPAddrFromAddrPort(to), Err: err}
+	}
+	return time.Now(), nil
 }
 
 // PacketCh implements memberlist.Transport.
