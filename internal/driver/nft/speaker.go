@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
@@ -84,7 +85,10 @@ func (w Written) Update(desired *ruleset.Desired, settings Settings) (Written, e
 
 // replace writes the tables. It fails if the kernel lacks a chain or a set of w.
 func (w Written) replace(desired *ruleset.Desired, settings Settings) (written Written, err error) {
-	var conn nftables.Conn
+	conn, err := nftables.New(nftables.WithSockOptions(allowLargeBatches))
+	if err != nil {
+		return Written{}, fmt.Errorf("connect to nftables: %w", err)
+	}
 	var errs []error
 	written.settings = settings
 	for _, t := range newSpeakerTables() {
@@ -93,7 +97,7 @@ func (w Written) replace(desired *ruleset.Desired, settings Settings) (written W
 		if len(t.rules) == 0 && isAbsent(t.table) {
 			continue // if the kernel lacks this family, even a deletion would fail the whole batch
 		}
-		w.queueRemoval(&conn, t)
+		w.queueRemoval(conn, t)
 		if len(t.rules) == 0 {
 			continue
 		}
@@ -102,10 +106,17 @@ func (w Written) replace(desired *ruleset.Desired, settings Settings) (written W
 		for _, s := range t.sets {
 			errs = append(errs, conn.AddSet(s.set, s.elements))
 		}
-		t.queue(&conn)
+		t.queue(conn)
 	}
 	errs = append(errs, conn.Flush())
 	return written, explain(errors.Join(errs...), "Linux 5.4 with nf_tables")
+}
+
+// allowLargeBatches raises the limits of a socket's buffers, which allocates nothing. The library would do that itself,
+// but it underestimates the size of a batch, so that one just below the default limit fails.
+func allowLargeBatches(conn *netlink.Conn) error {
+	const limit = 512 << 20
+	return errors.Join(conn.SetWriteBuffer(limit), conn.SetReadBuffer(limit))
 }
 
 // queueRemoval queues the deletion of the rules and sets that next replaces. It keeps the nftables chains and dynamic

@@ -122,3 +122,25 @@ func TestUpdateKeepsChains(t *testing.T) {
 		t.Errorf("with fewer rules: got %q, want %q", got, want)
 	}
 }
+
+// The kernel takes a batch only if it fits into the socket's send buffer. Left to the library, that fails for batches
+// within 64 bytes of the default buffer size.
+func TestBatchSizes(t *testing.T) {
+	t.Parallel()
+	ns := netns.New(t)
+	const (
+		defaultBuffer = 212_992
+		elementSize   = 16 // of an IPv4 address in a batch
+		otherMessages = 2048
+	)
+	ips := everything(defaultBuffer / elementSize).ToNext[0].VIPs
+	for n := len(ips) - otherMessages/elementSize; n <= len(ips); n += 4 {
+		ns.Do(t, func() error {
+			desired := &ruleset.Desired{DropUntranslated: ips[:n]}
+			if _, err := nft.Write(desired, nft.Settings{Lease: time.Minute, ForwardRate: 1}); err != nil {
+				t.Errorf("%d IPs: %v", n, err)
+			}
+			return nil
+		})
+	}
+}
