@@ -77,6 +77,7 @@ linters:
             - github.com/heraldlb/herald/internal/core/
             - github.com/heraldlb/herald/internal/latest
             - github.com/heraldlb/herald/internal/listener
+            - github.com/heraldlb/herald/internal/rtlink
             - github.com/heraldlb/herald/internal/sleep
         drivers-without-kubernetes:
           files: ["${config-path}/internal/driver/**"]
@@ -201,7 +202,7 @@ linters:
 
         # Drivers hide their libraries, so that replacing one does not affect the rest of the code.
         driver-libraries:
-          files: ["!${config-path}/{internal/driver,internal/testing,e2etest}/**"]
+          files: ["!${config-path}/{internal/driver,internal/rtlink,internal/testing,e2etest}/**"]
           deny:
             - {pkg: github.com/fxamacker/cbor, desc: "use internal/driver/gossip"}
             - {pkg: github.com/google/nftables, desc: "use internal/driver/nft"}
@@ -234,6 +235,8 @@ linters:
         - {pattern: ^(os|syscall)\.Exit$, msg: "return the error; only main ends the program"}
         - {pattern: ^log\.(Fatal|Panic).*$, msg: "return the error; only main ends the program"}
         - {pattern: ^context\.(Background|TODO)$, msg: "take a context, so that a shutdown reaches it"}
+        - pattern: ^netlink\.Link(List|ByIndex|ByName)$
+          msg: it queries every SR-IOV function; use internal/rtlink
         - pattern: ^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)$
           msg: pure code takes the time as an argument
 

@@ -52,7 +52,7 @@ coarse_timers() {
 }
 
 # The packages whose tests use network namespaces.
-drivers='/internal/driver/|/internal/testing/netns|/speaker/(datapath|routes|vip)'
+drivers='/internal/driver/|/internal/rtlink|/internal/testing/netns|/speaker/(datapath|routes|vip)'
 # These simulate whole clusters in one goroutine. The race detector has nothing to find, and QEMU is too slow.
 simulations='/internal/testing/sim$|/internal/core/controlplane$'
 source_checks='/internal$|/internal/docgen$'

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/rtlink"
 )
 
 // This file reads the TCP sockets of all processes on the node with sock_diag(7), which needs no capability. They show
@@ -170,23 +171,23 @@ func scopeOf(index int, remote netip.Addr) string {
 	if index == 0 {
 		return ""
 	}
-	link, err := netlink.LinkByIndex(index)
+	link, err := rtlink.ByIndex(index)
 	if err != nil {
 		return ""
 	}
 	if remote.Is6() && remote.IsLinkLocalUnicast() {
 		return link.Attrs().Name
 	}
-	return vrfOf(link, netlink.LinkByIndex)
+	return vrfOf(link, rtlink.ByIndex)
 }
 
 // vrfByName is vrfOf for the interface of that name.
 func vrfByName(name string) string {
-	link, err := netlink.LinkByName(name)
+	link, err := rtlink.ByName(name)
 	if err != nil {
 		return ""
 	}
-	return vrfOf(link, netlink.LinkByIndex)
+	return vrfOf(link, rtlink.ByIndex)
 }
 
 // vrfOf returns the name of the VRF that an interface is, or is a member of. It is empty for the default VRF.

@@ -11,6 +11,7 @@ import (
 	rtnl "github.com/vishvananda/netlink"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/rtlink"
 )
 
 // DefaultGateways returns the next hops of all default routes in the main table, whatever their metrics. Other tables
@@ -43,7 +44,7 @@ func gatewaysOf(route *rtnl.Route) []bgp.Gateway {
 		if !ok {
 			continue
 		}
-		link, err := rtnl.LinkByIndex(hop.LinkIndex)
+		link, err := rtlink.ByIndex(hop.LinkIndex)
 		if err != nil {
 			continue // the interface has just been removed
 		}

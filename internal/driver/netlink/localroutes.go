@@ -15,6 +15,8 @@ import (
 	rtnl "github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/rtlink"
 )
 
 const (
@@ -142,7 +144,7 @@ func replaceLocalRoute(r LocalRoute, seconds int) error {
 
 // renewExpiryDevice creates expiryDevice if it is missing, gives its address a lifetime, and returns its ifindex.
 func renewExpiryDevice(seconds int) (int, error) {
-	device, err := rtnl.LinkByName(expiryDevice)
+	device, err := rtlink.ByName(expiryDevice)
 	if err != nil {
 		device, err = addExpiryDevice()
 		if err != nil {

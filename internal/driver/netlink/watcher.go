@@ -24,6 +24,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/rtlink"
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
@@ -136,7 +137,7 @@ func receive(subscription *nl.NetlinkSocket, stale latest.Signal) error {
 
 // refresh lists the interfaces. If they differ from the snapshot, it replaces that and notifies the subscribers.
 func (w *Watcher) refresh() error {
-	links, err := rtnl.LinkList()
+	links, err := rtlink.List()
 	if err != nil {
 		return fmt.Errorf("list interfaces: %w", err)
 	}
