@@ -7,7 +7,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -38,47 +37,6 @@ func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, onLis
 			})
 		},
 	}
-}
-
-// The time that it takes to open a watch tells whether the API server was unavailable.
-const (
-	// promptWatchTime is TCP's initial retransmission timeout. A watch that opens faster has not lost a SYN.
-	promptWatchTime = time.Second
-	// maxShortInterruption is the longest delay that may be attributed to the network, as when a switch reconverges.
-	// Anything longer counts as an API server outage.
-	maxShortInterruption = 10 * time.Second
-)
-
-// errOutage is returned instead of resuming a watch. Like any other error, it makes the informer relist.
-var errOutage = errors.New("the API server was unavailable")
-
-// resume reopens a watch at the last version that the informer saw. If the API server was unavailable, it returns
-// errOutage to force a relist, whereas client-go would keep retrying the watch.
-//
-// The reason is that etcd may have been restored from a backup in the meantime. If the informer is at version 900 and
-// the cluster is back at 500, the watch is accepted but delivers nothing until the cluster passes 900 again.
-func resume(ctx context.Context, lw cache.ListerWatcherWithContext, o metav1.ListOptions) (watch.Interface, error) {
-	started := time.Now()
-	w, err := lw.WatchWithContext(ctx, o)
-	if errors.Is(err, syscall.ECONNREFUSED) || apierrors.IsTooManyRequests(err) { // it is down, or starting
-		return nil, errOutage
-	}
-	took := time.Since(started)
-	if err != nil || took < promptWatchTime {
-		return w, err
-	}
-	// A short interruption of the network must not make a thousand speakers list all Services.
-	if took < maxShortInterruption && hasVersion(ctx, lw, o.ResourceVersion) {
-		return w, nil
-	}
-	w.Stop()
-	return nil, errOutage
-}
-
-// hasVersion reports whether the API server confirms that it has reached a resource version.
-func hasVersion(ctx context.Context, lister cache.ListerWithContext, version string) bool {
-	list, err := lister.ListWithContext(ctx, metav1.ListOptions{Limit: 1})
-	return err == nil && parseVersion(list.(metav1.ListInterface).GetResourceVersion()) >= parseVersion(version)
 }
 
 // atLatestVersion makes a relist request the API server's current state. By default, an informer asks for a version no
