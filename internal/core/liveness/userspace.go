@@ -23,8 +23,9 @@ const (
 	UserSpaceSilent
 	// UserSpaceResponds means that a process has responded, with any status.
 	UserSpaceResponds
-	// UserSpaceServes means that kube-proxy is healthy and has written its rules. The kubelet cannot show that a node
-	// serves: it starts before the containers, and outlives them.
+	// UserSpaceServes means that kube-proxy is healthy. That is the best evidence that another node can get, but no
+	// proof: after a boot, kube-proxy is healthy before it has written any rule. The kubelet is no evidence at all: it
+	// starts before the containers, and outlives them.
 	UserSpaceServes
 )
 
@@ -139,7 +140,7 @@ func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceR
 	}
 }
 
-// LastServed returns when a check last showed that a monitored peer serves its clients. It is zero if none has.
+// LastServed returns when a check of a monitored peer last had the result UserSpaceServes. It is zero if none has.
 func (d *Detector) LastServed(node model.NodeName) time.Time {
 	if p := d.peers.byName[node]; p != nil {
 		return p.userSpace.lastServed

@@ -71,9 +71,11 @@ func (c *Cluster) stepGate(n *node) {
 	g := s.gate
 	g.node.HasRules = g.node.HasRules || n.runs(Rules)
 	switch {
-	case n.runs(KubeProxy, Rules):
+	case n.runs(KubeProxy) && g.node.HasRules:
 		g.node.KubeProxy = readiness.KubeProxyHealthy
-	case g.node.KubeProxy != readiness.KubeProxyAbsent && !n.runs(KubeProxy):
+	case n.runs(KubeProxy):
+		g.node.KubeProxy = readiness.KubeProxyHung
+	case g.node.KubeProxy != readiness.KubeProxyAbsent:
 		g.node.KubeProxy = readiness.KubeProxyDown
 	}
 	now := c.clock(n)

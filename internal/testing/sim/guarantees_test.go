@@ -36,6 +36,8 @@ type conditions struct {
 	deadInterval time.Duration
 	lossy        bool // the network loses packets
 	slow         bool // the speakers are short of CPU
+	// stuckProxy means that a node has booted, and its kube-proxy runs without writing rules. Backups cannot tell.
+	stuckProxy bool
 }
 
 func (c conditions) oneOrdinaryFault() bool {
@@ -204,7 +206,7 @@ func (o *outcome) judge() {
 	if move := o.flaws[needlessMove]; move != "" && o.oneOrdinaryFault() && defaultTimers {
 		o.fail("a needless move after one ordinary fault: %s", move)
 	}
-	if cost := o.flaws[worseThanMetalLB]; cost != "" && o.faults == 1 {
+	if cost := o.flaws[worseThanMetalLB]; cost != "" && o.faults == 1 && !o.stuckProxy {
 		o.fail("worse than MetalLB after one fault: %s", cost)
 	}
 	for _, m := range o.meters {

@@ -83,7 +83,7 @@ func (c *Cluster) askDaemon(from, to *node, daemon Component) (liveness.UserSpac
 		return liveness.UserSpaceRefused, checkLatency
 	case to.hung:
 		return liveness.UserSpaceSilent, liveness.UserSpaceTimeout
-	case daemon == KubeProxy && to.runs(Rules):
+	case daemon == KubeProxy: // it reports that it is healthy before it has written any rule
 		return liveness.UserSpaceServes, checkLatency
 	}
 	return liveness.UserSpaceResponds, checkLatency

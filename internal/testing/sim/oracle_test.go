@@ -61,6 +61,8 @@ type trial struct {
 	endsAt time.Duration
 	// unreachable are the nodes that were unreachable or hung for longer than Herald tolerates.
 	unreachable nodeList
+	// stuckProxy is conditions.stuckProxy.
+	stuckProxy bool
 }
 
 // event is a fault that has begun on a node.
@@ -112,6 +114,7 @@ func runTrial(seed uint64, kinds []eventKind) *outcome {
 
 // judge completes the outcome of a history that has settled.
 func (t *trial) judge(o *outcome) {
+	o.stuckProxy = t.stuckProxy
 	for _, e := range t.events {
 		o.faults++
 		if e.kind.severalFaults {
@@ -292,6 +295,7 @@ func (t *trial) cutPower(node model.NodeName, duration time.Duration) {
 	t.stop(0, node, sim.Kernel, sim.Killed, t.upTo(duration+1))
 	late := sim.IP + sim.Component(t.rng.IntN(int(sim.Pod)))
 	t.stop(0, node, late, sim.Killed, duration)
+	t.stuckProxy = t.stuckProxy || late == sim.Rules
 }
 
 // coldStart cuts the power of all nodes. One of them needs the whole time to boot.
@@ -387,4 +391,20 @@ func TestGainsOverMetalLB(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An owner reboots so quickly that it misses no probes, and its kube-proxy then writes no rules. That kube-proxy reports
+// that it is healthy, so the node keeps its VIP, but only for the proxy timeout.
+func TestKubeProxyWithoutRules(t *testing.T) {
+	t.Parallel()
+	trial := newTrial(sim.Config{Seed: 1, Nodes: 3}, t.Fatalf)
+	owner := trial.cluster.FirstOwner
+	trial.stop(0, owner, sim.Kernel, sim.Killed, 0)
+	trial.stop(0, owner, sim.Rules, sim.Killed, time.Hour)
+	trial.Run(election.DefaultProxyTimeout - time.Second)
+	if got := trial.Owner(trial.cluster.VIP); got != owner {
+		t.Errorf("%s has taken over early, although port 10256 does not show that %s has no rules", got, owner)
+	}
+	trial.Run(5 * time.Second)
+	trial.wantMovedFrom(trial.cluster.VIP, owner)
 }
