@@ -43,7 +43,7 @@ type Report struct {
 	DataPlane model.DataPlane `json:"dataPlane"`
 	// ProxyMode is kube-proxy's mode, or empty if it is unknown.
 	ProxyMode string `json:"proxyMode,omitempty"`
-	// ServicesWork is true if kube-proxy is healthy, or the API server's ClusterIP is reachable.
+	// ServicesWork is true if kube-proxy has written its rules, or the API server's ClusterIP is reachable.
 	ServicesWork bool `json:"servicesWork"`
 	// NeedsStrictARP is true if the kernel would answer ARP for the VIPs that kube-proxy adds to kube-ipvs0.
 	NeedsStrictARP bool `json:"needsStrictARP,omitempty"`

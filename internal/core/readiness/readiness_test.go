@@ -28,6 +28,10 @@ func TestGate(t *testing.T) {
 		down    = readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyDown}
 		noProxy = readiness.Node{HasRules: true}
 		noRules = readiness.Node{}
+		// Neither a ClusterIP nor kube-proxy's metrics can be reached.
+		unproven = readiness.Node{KubeProxy: readiness.KubeProxyHealthy}
+		// The metrics show that kube-proxy has not synced.
+		starting = readiness.Node{KubeProxy: readiness.KubeProxyHung}
 	)
 	type step struct {
 		at   time.Duration
@@ -50,6 +54,12 @@ func TestGate(t *testing.T) {
 		steps  []step
 	}{
 		{"a restart waits for nothing", false, 30000, []step{{node: noProxy}}},
+		{"nor for proof of the rules, if kube-proxy is healthy", false, 30000, []step{{node: unproven}}},
+		{"unless that is known not to have synced", false, 0, []step{{node: starting, waits: rules, next: 2 * time.Second}}},
+		{"after a boot, a healthy kube-proxy is not enough", true, 0, []step{
+			{node: unproven, waits: rules, next: 2 * time.Second},
+			{at: time.Minute + 25*ms, node: unproven},
+		}},
 		{"a boot waits for the delay, even if the rules are there", true, 0, []step{
 			{node: healthy, waits: delay, next: 25 * ms},
 			{at: 25 * ms, node: healthy},

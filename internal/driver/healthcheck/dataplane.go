@@ -5,7 +5,6 @@ package healthcheck
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net"
@@ -15,7 +14,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -36,6 +34,8 @@ const (
 	ciliumSysctls = "/proc/sys/net/ipv4/conf/cilium_host"
 	// proxyModeURL tells the mode of kube-proxy.
 	proxyModeURL = "http://127.0.0.1:10249/proxyMode"
+	// metricsURL tells whether kube-proxy has written any rules.
+	metricsURL = "http://127.0.0.1:10249/metrics"
 )
 
 const (
@@ -52,6 +52,8 @@ const (
 
 // DataPlane finds out whether this node has Service rules, and whether kube-proxy keeps them up to date. If nothing has
 // ever listened at kube-proxy's endpoint, the cluster has no kube-proxy, or it has not started yet.
+//
+// Only a connection to a ClusterIP, or kube-proxy's metrics, show that there are rules. Its health does not.
 type DataPlane struct {
 	// ClusterIP is a URL with the API server's ClusterIP. It overrides the URL given to NewDataPlane, which says
 	// nothing about Service rules if the speaker connects to the API server directly. It may be set before Run.
@@ -59,9 +61,9 @@ type DataPlane struct {
 	// Translated reports whether conntrack shows DNAT for a TCP connection. It may be set before Run.
 	Translated func(client, server netip.AddrPort) bool
 
-	livez, healthz, proxyMode, apiServer string
-	state                                latest.Value[readiness.Node]
-	client                               *http.Client
+	livez, healthz, proxyMode, metrics, apiServer string
+	state                                         latest.Value[readiness.Node]
+	client                                        *http.Client
 	// kubeProxyExists is set once a connection to kube-proxy has succeeded. A timeout proves nothing: on a busy node, a
 	// request may time out before it is refused.
 	kubeProxyExists atomic.Bool
@@ -74,6 +76,7 @@ func NewDataPlane(apiServer string) *DataPlane {
 		livez:     livezURL,
 		healthz:   healthzURL,
 		proxyMode: proxyModeURL,
+		metrics:   metricsURL,
 		apiServer: apiServer,
 		state:     latest.New[readiness.Node](),
 		client:    &http.Client{Timeout: dataPlaneInterval / 2, Transport: &http.Transport{}}, // no HTTP proxy
@@ -130,10 +133,17 @@ func (d *DataPlane) Inspect(ctx context.Context) readiness.Node {
 // check updates the node's previous state. HasRules and ProxyMode are not checked again once they are set.
 func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.Node {
 	node.KubeProxy = d.askKubeProxy(ctx)
-	healthy := node.KubeProxy == readiness.KubeProxyHealthy
-	node.HasRules = node.HasRules || healthy || d.reachesClusterIP(ctx)
-	if healthy && node.ProxyMode == "" {
+	if node.KubeProxy == readiness.KubeProxyHealthy && node.ProxyMode == "" {
 		node.ProxyMode = d.askProxyMode(ctx)
+	}
+	node.HasRules = node.HasRules || d.reachesClusterIP(ctx)
+	// The ClusterIP is also unreachable while the API server's host is down, so ask kube-proxy itself.
+	if !node.HasRules && node.ProxyMode != "" {
+		synced, known := d.hasSynced(ctx)
+		node.HasRules = synced
+		if known && !synced {
+			node.KubeProxy = readiness.KubeProxyHung
+		}
 	}
 	_, err := os.Stat(ciliumSysctls)
 	node.CiliumInterface = err == nil
@@ -179,29 +189,18 @@ func (d *DataPlane) askHealth(ctx context.Context, page string) readiness.KubePr
 		return readiness.KubeProxyHung
 	}
 	defer resp.Body.Close()
+	_, _ = io.CopyN(io.Discard, resp.Body, maxResponseSize) // frees the connection for reuse
 	if resp.StatusCode == http.StatusNotFound && page == d.livez {
-		_, _ = io.CopyN(io.Discard, resp.Body, maxResponseSize) // frees the connection for reuse
 		return d.askHealth(ctx, d.healthz)
 	}
 	if resp.StatusCode == http.StatusNotFound { // an unrelated program has the port
 		d.kubeProxyExists.Store(false)
 		return readiness.KubeProxyAbsent
 	}
-	starting := neverSynced(resp.Body) && page == d.livez // a replacement may leave lastUpdated at zero
-	if resp.StatusCode >= http.StatusInternalServerError || starting {
+	if resp.StatusCode >= http.StatusInternalServerError {
 		return readiness.KubeProxyHung
 	}
 	return readiness.KubeProxyHealthy
-}
-
-// neverSynced reports whether the response of kube-proxy has the zero time for its last sync. kube-proxy calls itself
-// healthy before it has written any rule. The format of the time depends on its version, but begins with the year.
-func neverSynced(body io.Reader) bool {
-	var livez struct {
-		LastUpdated string `json:"lastUpdated"`
-	}
-	_ = json.NewDecoder(io.LimitReader(body, maxResponseSize)).Decode(&livez) // a replacement may send anything
-	return strings.HasPrefix(livez.LastUpdated, "0001-")
 }
 
 // clusterIPAddress returns the host and port of the API server's ClusterIP, or "" if they are unknown.

@@ -4,10 +4,8 @@ package healthcheck
 
 import (
 	"context"
-	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -19,7 +17,8 @@ const (
 	refusingURL = "http://127.0.0.1:1/livez"
 	// unroutableURL stands in for a ClusterIP on a node without rules. The kernel rejects TCP to a multicast address
 	// as unreachable without sending a packet, so the result does not depend on the host's routes.
-	unroutableURL = "https://224.0.0.1"
+	unroutableURL     = "https://224.0.0.1"
+	unroutableIPv6URL = "https://[ff0e::1]"
 )
 
 // firstState runs a DataPlane until its first check has ended.
@@ -37,30 +36,49 @@ func firstState(t *testing.T, d *DataPlane) readiness.Node {
 
 func TestKubeProxy(t *testing.T) {
 	t.Parallel()
-	respond := func(status int, lastUpdated string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) {
-			w.WriteHeader(status)
-			_, _ = io.WriteString(w, `{"lastUpdated": "`+lastUpdated+`"}`)
-		}
-	}
-	healthy := readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy}
-	hung := readiness.Node{KubeProxy: readiness.KubeProxyHung}
+	const (
+		healthy = readiness.KubeProxyHealthy
+		hung    = readiness.KubeProxyHung
+	)
+	var (
+		synced   = readiness.Node{HasRules: true, KubeProxy: healthy, ProxyMode: "ipvs"}
+		unsynced = readiness.Node{KubeProxy: hung, ProxyMode: "ipvs"}
+		ok       = respond(http.StatusOK, healthyBody)
+		failing  = respond(http.StatusServiceUnavailable, "")
+		silent   = func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+		// k3s has one registry for the metrics of all its components.
+		otherComponents = strings.Repeat(`apiserver_request_total{code="200",verb="GET"} 1`+"\n", 20_000)
+	)
 	for _, tt := range []struct {
-		name    string
-		handler http.HandlerFunc
-		want    readiness.Node
+		name      string
+		pages     pages
+		clusterIP string
+		want      readiness.Node
 	}{
-		{"healthy", respond(http.StatusOK, "2026-01-02T03:04:05Z"), healthy},
-		{"before its first sync", respond(http.StatusOK, "0001-01-01T00:00:00Z"), hung},
-		{"the same in an older version", respond(http.StatusOK, "0001-01-01 00:00:00 +0000 UTC"), hung},
-		{"unhealthy", respond(http.StatusServiceUnavailable, "2026-01-02T03:04:05Z"), hung},
-		{"no response", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, hung},
+		{"before its first sync", kubeProxyPages("ipvs", unsyncedMetrics), unroutableURL, unsynced},
+		{"the same in 1.31", kubeProxyPages("ipvs", unlabeledUnsynced), unroutableURL, unsynced},
+		{"only IPv6 is synced", kubeProxyPages("ipvs", ipv6Synced), unroutableURL, unsynced},
+		{"only IPv4 is synced in an IPv6 cluster", kubeProxyPages("ipvs", ipv4Synced), unroutableIPv6URL, unsynced},
+		{"synced while the API server is down", kubeProxyPages("ipvs", unsyncedMetrics+ipv4Synced), unroutableURL, synced},
+		{"that in 1.31", kubeProxyPages("ipvs", unlabeledSynced), unroutableURL, synced},
+		{"that with IPv6", kubeProxyPages("ipvs", ipv4Synced+ipv6Synced), unroutableIPv6URL, synced},
+		{"that in k3s", kubeProxyPages("ipvs", otherComponents+ipv4Synced), unroutableURL, synced},
+		{"restarted, with its earlier rules", kubeProxyPages("ipvs", unsyncedMetrics), refusingURL, synced},
+		{"no metrics, no rules", pages{"/livez": ok}, unroutableURL, readiness.Node{KubeProxy: healthy}},
+		{"no metrics, but rules", pages{"/livez": ok}, refusingURL, readiness.Node{HasRules: true, KubeProxy: healthy}},
+		{"failing metrics", pages{"/livez": ok, "/proxyMode": respond(http.StatusOK, "ipvs"), "/metrics": failing},
+			unroutableURL, readiness.Node{KubeProxy: healthy, ProxyMode: "ipvs"}},
+		{"another program's metrics", pages{"/livez": ok, "/metrics": respond(http.StatusOK, "up 1\n")},
+			unroutableURL, readiness.Node{KubeProxy: healthy}},
+		{"a replacement without rules", pages{"/healthz": ok}, unroutableURL, readiness.Node{KubeProxy: healthy}},
+		{"a replacement with rules", pages{"/healthz": ok}, refusingURL, readiness.Node{HasRules: true, KubeProxy: healthy}},
+		{"unhealthy", pages{"/livez": failing}, unroutableURL, readiness.Node{KubeProxy: hung}},
+		{"no response", pages{"/livez": silent}, unroutableURL, readiness.Node{KubeProxy: hung}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			server := httptest.NewServer(tt.handler)
-			d := NewDataPlane(unroutableURL)
-			d.livez = server.URL
+			server := tt.pages.serve(t)
+			d := dataPlaneAt(server, tt.clusterIP)
 			if got := firstState(t, d); got != tt.want {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}
@@ -94,29 +112,10 @@ func TestDirectAPIServerAddress(t *testing.T) {
 	}
 }
 
-// Replacements of kube-proxy may listen on its health port. They have no mode, and may use direct server return.
-func TestProxyMode(t *testing.T) {
+func TestUnrelatedProgramOnHealthPort(t *testing.T) {
 	t.Parallel()
-	healthy := readiness.KubeProxyHealthy
-	for pages, want := range map[string]readiness.Node{
-		"/livez /proxyMode": {HasRules: true, KubeProxy: healthy, ProxyMode: "nftables"},
-		"/livez":            {HasRules: true, KubeProxy: healthy},
-		"/healthz":          {HasRules: true, KubeProxy: healthy},
-		"/other":            {},
-	} {
-		mux := http.NewServeMux()
-		for page := range strings.FieldsSeq(pages) {
-			mux.HandleFunc(page, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "nftables") })
-		}
-		server := httptest.NewServer(mux)
-		d := NewDataPlane(unroutableURL)
-		d.livez = server.URL + "/livez"
-		d.healthz = server.URL + "/healthz"
-		d.proxyMode = server.URL + "/proxyMode"
-		if got := firstState(t, d); got != want {
-			t.Errorf("with %s: got %+v, want %+v", pages, got, want)
-		}
-		server.Close()
+	if got := firstState(t, dataPlaneAt(pages{}.serve(t), unroutableURL)); got != (readiness.Node{}) {
+		t.Errorf("got %+v, want no kube-proxy and no rules", got)
 	}
 }
 

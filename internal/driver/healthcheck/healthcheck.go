@@ -4,7 +4,7 @@
 //
 //	checker     asks                                  tells
 //	Tap         nothing: it reads clients' SYNs       whether clients get an answer
-//	DataPlane   /livez of this node's kube-proxy      whether the node has Service rules, and they are up to date
+//	DataPlane   a ClusterIP, and the local kube-proxy whether the node has Service rules, and they are up to date
 //	NodePorts   a Service's health check node port    whether a node's kube-proxy serves that Service yet
 //	PodPorts    terminating Pods on this node         whether they still accept connections
 //	APIServer   /readyz of this node's API server     whether it is ready

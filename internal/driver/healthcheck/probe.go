@@ -37,8 +37,9 @@ const (
 	KernelRefused
 	KernelAccepted
 	ProcessResponded
-	// KubeProxySynced means that the response to a KubeProxyHealthRequest shows that the node has Service rules.
-	KubeProxySynced
+	// KubeProxyHealthy means that the response to a KubeProxyHealthRequest is 200, as it already is before kube-proxy
+	// has written any rule.
+	KubeProxyHealthy
 )
 
 // Probe opens a new TCP connection, sends the request, and returns who has answered before ctx ends.
@@ -57,18 +58,18 @@ func Probe(ctx context.Context, address string, request Request) Answer {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Now()) })
 	defer stop()
-	synced := false
+	healthy := false
 	if request == HTTPSRequest {
 		err = sendOptions(tcp)
 	} else {
-		synced, err = getKubeProxyHealth(tcp)
+		healthy, err = getKubeProxyHealth(tcp)
 	}
 	// Any other error, such as a TLS alert or a closed connection, comes from a process too.
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return KernelAccepted
 	}
-	if synced {
-		return KubeProxySynced
+	if healthy {
+		return KubeProxyHealthy
 	}
 	return ProcessResponded
 }
@@ -85,8 +86,8 @@ func sendOptions(tcp net.Conn) error {
 	return err
 }
 
-// getKubeProxyHealth sends a KubeProxyHealthRequest, and reports whether kube-proxy is healthy and has written rules.
-func getKubeProxyHealth(conn net.Conn) (synced bool, err error) {
+// getKubeProxyHealth sends a KubeProxyHealthRequest, and reports whether kube-proxy is healthy.
+func getKubeProxyHealth(conn net.Conn) (healthy bool, err error) {
 	if _, err := conn.Write([]byte("GET /healthz HTTP/1.0\r\n\r\n")); err != nil {
 		return false, err
 	}
@@ -95,5 +96,5 @@ func getKubeProxyHealth(conn net.Conn) (synced bool, err error) {
 		return false, err
 	}
 	defer resp.Body.Close()
-	return resp.StatusCode == http.StatusOK && !neverSynced(resp.Body), nil
+	return resp.StatusCode == http.StatusOK, nil
 }

@@ -37,7 +37,7 @@ type UserSpaceResult struct {
 }
 
 // UserSpace detects hung nodes, whose kernel still responds although their processes do not. It also checks whether a
-// node's kube-proxy is able to serve clients.
+// node's kube-proxy is healthy.
 type UserSpace struct {
 	daemons []Daemon
 	checks  chan userSpaceCheck
@@ -90,8 +90,8 @@ func (u *UserSpace) Run(ctx context.Context) error {
 }
 
 // check returns the best result from a node's daemons; results are ordered from worst to best. It keeps waiting for
-// kube-proxy after the kubelet has responded, because only kube-proxy's response can show that the node forwards
-// Service traffic.
+// kube-proxy after the kubelet has responded, because only kube-proxy's response is evidence that the node
+// forwards Service traffic.
 func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpaceResult {
 	ctx, cancel := context.WithTimeout(ctx, liveness.UserSpaceTimeout)
 	var requests sync.WaitGroup
@@ -127,7 +127,7 @@ func (d Daemon) ask(ctx context.Context, addr netip.Addr) liveness.UserSpaceResu
 		return liveness.UserSpaceRefused
 	case ProcessResponded:
 		return liveness.UserSpaceResponds
-	case KubeProxySynced:
+	case KubeProxyHealthy:
 		return liveness.UserSpaceServes
 	default:
 		return liveness.UserSpaceSilent

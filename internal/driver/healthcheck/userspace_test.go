@@ -4,7 +4,6 @@ package healthcheck
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -32,16 +31,10 @@ func withTLS(t *testing.T, daemon Daemon) Daemon {
 	return at(server.Listener.Addr(), daemon)
 }
 
-// kubeProxyWith returns a kube-proxy whose /healthz has a status and a time of the last sync.
-func kubeProxyWith(t *testing.T, status int, lastUpdated string) Daemon {
+// kubeProxyWith returns a kube-proxy whose /healthz has a status.
+func kubeProxyWith(t *testing.T, status int) Daemon {
 	t.Helper()
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(status)
-		_, _ = fmt.Fprintf(w, `{"lastUpdated": %q}`, lastUpdated)
-	})
-	server := httptest.NewServer(mux)
-	t.Cleanup(server.Close)
+	server := pages{"/healthz": respond(status, "")}.serve(t)
 	return at(server.Listener.Addr(), NodeDaemons()[0])
 }
 
@@ -68,10 +61,6 @@ func hung(t *testing.T, daemon Daemon) Daemon {
 
 func TestUserSpace(t *testing.T) {
 	t.Parallel()
-	const (
-		synced = "2026-01-02T03:04:05Z"
-		never  = "0001-01-01T00:00:00Z"
-	)
 	loopback := netip.MustParseAddr("127.0.0.1")
 	kubeProxy := NodeDaemons()[0]
 	kubelet := NodeDaemons()[1]
@@ -82,15 +71,14 @@ func TestUserSpace(t *testing.T) {
 		daemons []Daemon
 		want    liveness.UserSpaceResult
 	}{
-		"kube-proxy is healthy":       {loopback, []Daemon{kubeProxyWith(t, 200, synced), ended}, liveness.UserSpaceServes},
-		"kube-proxy has no rules yet": {loopback, []Daemon{kubeProxyWith(t, 200, never)}, liveness.UserSpaceResponds},
-		"kube-proxy is unhealthy":     {loopback, []Daemon{kubeProxyWith(t, 503, synced)}, liveness.UserSpaceResponds},
-		"kube-proxy has ended":        {loopback, []Daemon{ended, withTLS(t, kubelet)}, liveness.UserSpaceResponds},
-		"kube-proxy is slow":          {loopback, []Daemon{slow(t), withTLS(t, kubelet)}, liveness.UserSpaceServes},
-		"kube-proxy hangs":            {loopback, []Daemon{hung(t, kubeProxy), withTLS(t, kubelet)}, liveness.UserSpaceResponds},
-		"all hang":                    {loopback, []Daemon{hung(t, kubeProxy), hung(t, kubelet)}, liveness.UserSpaceSilent},
-		"all have ended":              {loopback, []Daemon{ended}, liveness.UserSpaceRefused},
-		"no route":                    {netip.MustParseAddr("ff02::1"), []Daemon{ended}, liveness.UserSpaceUnreachable},
+		"kube-proxy is healthy":   {loopback, []Daemon{kubeProxyWith(t, 200), ended}, liveness.UserSpaceServes},
+		"kube-proxy is unhealthy": {loopback, []Daemon{kubeProxyWith(t, 503)}, liveness.UserSpaceResponds},
+		"kube-proxy has ended":    {loopback, []Daemon{ended, withTLS(t, kubelet)}, liveness.UserSpaceResponds},
+		"kube-proxy is slow":      {loopback, []Daemon{slow(t), withTLS(t, kubelet)}, liveness.UserSpaceServes},
+		"kube-proxy hangs":        {loopback, []Daemon{hung(t, kubeProxy), withTLS(t, kubelet)}, liveness.UserSpaceResponds},
+		"all hang":                {loopback, []Daemon{hung(t, kubeProxy), hung(t, kubelet)}, liveness.UserSpaceSilent},
+		"all have ended":          {loopback, []Daemon{ended}, liveness.UserSpaceRefused},
+		"no route":                {netip.MustParseAddr("ff02::1"), []Daemon{ended}, liveness.UserSpaceUnreachable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
