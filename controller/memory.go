@@ -68,6 +68,7 @@ func (m *memory) update(services []*corev1.Service, now time.Time) []model.Remem
 	}
 	var remembered []model.Remembered
 	for _, memo := range m.oldestFirst() {
+		memo.Freed = memo.Until.Add(-m.window)
 		remembered = append(remembered, memo.Remembered)
 	}
 	slices.SortStableFunc(remembered, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
@@ -124,7 +125,7 @@ func (m *memory) load() {
 }
 
 func (m *memory) newMemo(r model.Remembered, now time.Time) journal.Memo {
-	return journal.Memo{Remembered: r, Until: now.Add(m.window).UTC().Truncate(time.Second)}
+	return journal.Memo{Remembered: r, Until: now.Add(m.window).UTC().Truncate(time.Millisecond)}
 }
 
 // follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after update

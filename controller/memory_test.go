@@ -90,6 +90,28 @@ func TestMemory(t *testing.T) {
 	}
 }
 
+// The order of deletions within one second matters, and survives a change of leaders.
+func TestMemoryKnowsWhenIPsWereFreed(t *testing.T) {
+	t.Parallel()
+	first := time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC)
+	second := first.Add(100 * time.Millisecond)
+	s := &fakeStore{}
+	m := &memory{window: time.Minute, store: s}
+	api := having("api", 1, "192.0.2.1")
+	m.update([]*corev1.Service{api, having("web", 2, "192.0.2.2")}, first)
+	m.update([]*corev1.Service{api}, first)
+	m.update(nil, second)
+
+	successor := &memory{window: time.Minute, store: s}
+	got := map[string]time.Time{}
+	for _, r := range successor.update(nil, second.Add(time.Second)) {
+		got[r.Key.Name] = r.Freed
+	}
+	if diff := cmp.Diff(map[string]time.Time{"web": first, "api": second}, got); diff != "" {
+		t.Errorf("freed (-want +got):\n%s", diff)
+	}
+}
+
 func TestMemoryOfDisplacedServices(t *testing.T) {
 	t.Parallel()
 	const original, mistyped = "192.0.2.1", "198.51.100.1"

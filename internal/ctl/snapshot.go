@@ -26,8 +26,12 @@ func buildSnapshot(c *cluster.State) (model.Snapshot, []snapshot.Problem) {
 	options := snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
 	s, problems := snapshot.Build(c.Objects, options)
 	for _, m := range c.Remembered {
-		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
-		s.Remembered = append(s.Remembered, model.Remembered{Key: key, Addresses: m.Addresses, Displaced: m.Displaced})
+		s.Remembered = append(s.Remembered, model.Remembered{
+			Key:       model.ServiceKey{Namespace: m.Namespace, Name: m.Name},
+			Addresses: m.Addresses,
+			Displaced: m.Displaced,
+			Freed:     m.Until.Time, // later than the real time, but in the same order
+		})
 	}
 	return s, problems
 }

@@ -177,6 +177,13 @@ func BenchmarkReserve10k(b *testing.B) {
 		)
 	}
 	b.Run("10000-remembered", func(b *testing.B) { plan(b, remembered, tenThousand) })
+	allRemembered := model.Snapshot{
+		Pools:      genericPool("10.2.0.0-10.2.39.15"),
+		Namespaces: namespaces(),
+		Services:   services(tenThousand, nil),
+		Remembered: remembered.Remembered,
+	}
+	b.Run("all-remembered", func(b *testing.B) { plan(b, allRemembered, tenThousand) })
 }
 
 // BenchmarkFill65k fills an empty /16.

@@ -218,8 +218,8 @@ func (p *planner) findFree(svc *service, f model.Family) allocation {
 }
 
 // nextFree returns the resource that the pool would allocate to svc next, or the zero resource if there is none. It
-// prefers a new DHCP lease, then the lowest unclaimed IP, and as a last resort an IP that a deleted, displaced or
-// restored Service may come back for. It never returns a reserved IP.
+// prefers a new DHCP lease, then the lowest unclaimed IP, and as a last resort the claimed IP that has been free for
+// longest. It never returns a reserved IP.
 func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
 	if p.quotaExhausted(svc.ns, f) {
 		return resource{}
@@ -231,8 +231,7 @@ func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
 	if ip, ok := l.lowestUnclaimed(s); ok {
 		return resource{ip: ip}
 	}
-	ip, _ := s.lowest(&s.untaken, l.taken)
-	return resource{ip: ip}
+	return resource{ip: l.longestFree(s)}
 }
 
 // available reports whether svc can get r now: r is free or can be shared with svc, and the

@@ -23,6 +23,7 @@
 //	occupied   an occupied IP lies in a pool but is used by something else, such as a node
 //	displaced  a displaced Service lost an IP to a pool edit or a sharing conflict, and prefers it if it needs one
 //	restored   a restored Service was recreated from a backup, and has its former IPs only in an annotation
+//	claimed    a deleted, displaced or restored Service may come back for a claimed IP, so others get it last
 //	slot       an IP or pending DHCP lease, together with the Services that share it
 //
 // # When a Service keeps its IP

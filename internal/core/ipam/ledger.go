@@ -4,6 +4,7 @@ package ipam
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -20,9 +21,9 @@ type ledger struct {
 	// formerUsers are the Services that had an IP until they were deleted or displaced, and may come
 	// back for it.
 	formerUsers map[netip.Addr][]model.ServiceKey
-	// lastChoice contains the former IPs of Services restored from a backup (model.Service.RestoredIPs). Like the IPs
-	// in formerUsers, they go to other Services only when the pool has nothing else.
-	lastChoice map[netip.Addr]bool
+	// claimedSince maps the former IPs of deleted, displaced and restored Services to when they became free; see
+	// claims.go.
+	claimedSince map[netip.Addr]time.Time
 	// listed contains the IPs that Services list in spec.externalIPs without having been assigned them.
 	listed map[netip.Addr]bool
 	// hosts maps the IPs that belong to nodes to those nodes.
@@ -67,13 +68,13 @@ type sharedSlots struct {
 // newLedger returns an empty ledger with room for a number of Services.
 func newLedger(pools *poolIndex, services int) *ledger {
 	return &ledger{
-		pools:       pools,
-		slots:       make(map[netip.Addr]*slot, services),
-		shared:      map[sharingKey]*sharedSlots{},
-		reserved:    map[netip.Addr]*reservedIP{},
-		formerUsers: map[netip.Addr][]model.ServiceKey{},
-		lastChoice:  map[netip.Addr]bool{},
-		listed:      map[netip.Addr]bool{},
+		pools:        pools,
+		slots:        make(map[netip.Addr]*slot, services),
+		shared:       map[sharingKey]*sharedSlots{},
+		reserved:     map[netip.Addr]*reservedIP{},
+		formerUsers:  map[netip.Addr][]model.ServiceKey{},
+		claimedSince: map[netip.Addr]time.Time{},
+		listed:       map[netip.Addr]bool{},
 	}
 }
 
@@ -87,22 +88,6 @@ func (l *ledger) slotOf(r resource) *slot {
 
 // taken reports whether a Service has ip, or a reservation holds it.
 func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.reserved[ip] != nil }
-
-// claimed reports whether ip is taken, or a deleted, displaced or restored Service may come back for it.
-func (l *ledger) claimed(ip netip.Addr) bool {
-	return l.taken(ip) || l.formerUsers[ip] != nil || l.lastChoice[ip]
-}
-
-// lowestUnclaimed returns the lowest unclaimed IP, preferring one that no Service lists in spec.externalIPs.
-//
-// A listed IP is still handed out before a claimed one. Otherwise a tenant could list all free IPs of a pool, and force
-// Herald to give away the IPs that it remembers for other tenants' deleted Services.
-func (l *ledger) lowestUnclaimed(s *space) (netip.Addr, bool) {
-	if ip, ok := s.lowest(&s.unlisted, func(ip netip.Addr) bool { return l.listed[ip] || l.claimed(ip) }); ok {
-		return ip, true
-	}
-	return s.lowest(&s.unclaimed, l.claimed)
-}
 
 // reservedForOthers reports whether ip is held by a reservation that does not admit svc.
 func (l *ledger) reservedForOthers(ip netip.Addr, svc *service) bool {

@@ -90,8 +90,12 @@ func (c *cluster) remember(name, addresses string) error {
 	namespace, rest, _ := strings.Cut(name, "/")
 	addrs, err := parseAddrs(addresses)
 	c.forget(name)
-	c.remembered = append(c.remembered,
-		model.Remembered{Key: model.ServiceKey{Namespace: namespace, Name: rest}, Addresses: addrs})
+	c.clock++
+	c.remembered = append(c.remembered, model.Remembered{
+		Key:       model.ServiceKey{Namespace: namespace, Name: rest},
+		Addresses: addrs,
+		Freed:     time.Unix(int64(c.clock), 0),
+	})
 	return err
 }
 

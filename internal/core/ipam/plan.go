@@ -195,6 +195,7 @@ func (p *planner) rememberFormerUsers(remembered []model.Remembered) {
 			if p.pools.allocatable(ip) {
 				p.previousIPs[r.Key] = append(p.previousIPs[r.Key], ip)
 				p.ledger.formerUsers[ip] = append(p.ledger.formerUsers[ip], r.Key)
+				p.ledger.claim(ip, r.Freed)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -267,14 +268,28 @@ func (d *reference) lowestFree(p *model.Pool, f model.Family) netip.Addr {
 		}
 		return 0
 	}
-	for want := range 3 {
-		for _, a := range d.addresses(p, f) {
-			if !d.isAssigned(a) && d.holder(a) == nil && rank(a) == want {
-				return a
-			}
+	var free []netip.Addr
+	for _, a := range d.addresses(p, f) {
+		if !d.isAssigned(a) && d.holder(a) == nil {
+			free = append(free, a)
 		}
 	}
-	return netip.Addr{}
+	if len(free) == 0 {
+		return netip.Addr{}
+	}
+	return slices.MinFunc(free, func(a, b netip.Addr) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), d.freed(a).Compare(d.freed(b)), a.Compare(b))
+	})
+}
+
+// freed returns when a Service last lost the IP, or the zero Time if none is remembered.
+func (d *reference) freed(a netip.Addr) (last time.Time) {
+	for _, m := range d.snap.Remembered {
+		if slices.Contains(m.Addresses, a) && m.Freed.After(last) {
+			last = m.Freed
+		}
+	}
+	return last
 }
 
 func (d *reference) namespace(name string) model.Namespace {

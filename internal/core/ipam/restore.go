@@ -36,13 +36,14 @@ func (x *poolIndex) awaitedRestore(svc *service) reason.Reason {
 	return reason.Reason{}
 }
 
-// rememberRestored makes the former IPs of restored Services the last choice for all other Services. These IPs come
-// from an annotation that tenants can forge, so unlike the IPs of deleted Services, they can still be reserved
-// explicitly by other namespaces.
+// rememberRestored claims the former IPs of restored Services. These IPs come from an annotation that tenants can
+// forge. So unlike the IPs of deleted Services, they can still be reserved explicitly by other namespaces, and the
+// claim dates from the creation of the Service, which the API server records.
 func (p *planner) rememberRestored() {
 	for i := range p.services {
-		for _, ip := range p.services[i].spec.RestoredIPs {
-			p.ledger.lastChoice[ip] = true
+		spec := p.services[i].spec
+		for _, ip := range spec.RestoredIPs {
+			p.ledger.claim(ip, spec.Created)
 		}
 	}
 }

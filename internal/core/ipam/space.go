@@ -25,8 +25,12 @@ type space struct {
 	firstOccupied string
 
 	unlisted  cursor // like unclaimed, but also skips IPs that Services list in spec.externalIPs
-	unclaimed cursor // like untaken, but also skips IPs that a former user may come back for
-	untaken   cursor // skips IPs that a Service or a reservation has
+	unclaimed cursor // skips IPs that a Service or a reservation has, or that a Service may come back for
+
+	// claimed are the IPs that a Service may come back for. ledger.longestFree sorts them when it first needs one, and
+	// drops those that are taken.
+	claimed       []netip.Addr
+	claimedSorted bool
 }
 
 // cursor is a position in a space. No IP below it is free.

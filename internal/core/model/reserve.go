@@ -117,4 +117,6 @@ type Remembered struct {
 	// Displaced means that the Service was not deleted, but lost the IPs to edits. Addresses then lists the IPs in
 	// the order in which they were lost.
 	Displaced bool `json:",omitempty"`
+	// Freed is when the Service lost the last of the IPs. It is not stored, because it follows from the expiry time.
+	Freed time.Time `json:"-"`
 }
