@@ -70,6 +70,9 @@ func (p *planner) findBest(svc *service, missing []model.Family) (first, second 
 // give assigns a to svc and records it in the ledger.
 func (p *planner) give(svc *service, a allocation) {
 	svc.has[a.family()] = a
+	if svc.isSubrequest {
+		svc.served[a.family()] = true
+	}
 	p.ledger.take(svc, a.resource, a.pool)
 }
 
@@ -235,16 +238,16 @@ func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
 }
 
 // available reports whether svc can get r now: r is free or can be shared with svc, and the
-// quota allows it. The caller checks that the pool is eligible.
+// quotas allow it. The caller checks that the pool is eligible.
 func (p *planner) available(svc *service, r resource) bool {
 	from := p.pools.poolOf(r.ip)
 	if r.lease != nil {
 		from = r.lease.pool
 	}
-	if s := p.ledger.slotOf(r); s != nil {
-		return !s.conflict(svc, joining).exists() && from.quotaAllows(svc.ns, r)
+	if s := p.ledger.slotOf(r); s != nil && s.conflict(svc, joining).exists() {
+		return false
 	}
-	return from.quotaAllows(svc.ns, r)
+	return from.quotaAllows(svc.ns, r) && svc.resourceQuotaAllows(r)
 }
 
 // candidates returns the pools that svc may get an IP from, the preferred one first.

@@ -162,6 +162,9 @@ func (p *planner) explainRequestedIPs(svc *service, missing []model.Family) (rea
 		if from := p.pools.poolOf(ip); !from.quotaAllows(svc.ns, resource{ip: ip}) {
 			return reason.QuotaExceeded, fmt.Sprintf("%s cannot be assigned: %s", ip, from.whyOverQuota(svc.ns, f))
 		}
+		if !svc.resourceQuotaAllows(resource{ip: ip}) {
+			return reason.QuotaExceeded, svc.ns.whyOverResourceQuota(f)
+		}
 	}
 	return p.explainPools(svc, missing) // the requested IP is available, but none of the other family is
 }

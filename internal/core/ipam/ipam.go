@@ -44,7 +44,7 @@
 //
 // A Service may request several IPs of one family, with an annotation or in spec.externalIPs. Each is planned as a
 // separate subrequest (subrequests.go). The Service gives up the IPs that it no longer requests, unless its entire
-// request is refused.
+// request is refused. Further IPs count against the ResourceQuota of its namespace (resourcequota.go).
 //
 // # Sharing
 //

@@ -55,6 +55,9 @@ type service struct {
 	requestedExternal []netip.Addr
 	// isSubrequest means that the Service was split. Its subrequests are adjacent in planner.services.
 	isSubrequest bool
+	// served indicates, by family, whether any subrequest of the Service has an allocation. They all point to the same
+	// array. It is nil unless the Service was split.
+	served *[2]bool
 	// keepOnly means that a subrequest may keep or restore an IP, but is not assigned a new one and does not need one.
 	keepOnly bool
 

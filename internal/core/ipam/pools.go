@@ -183,4 +183,6 @@ type namespace struct {
 	reservations int64          // number of reservations that are within reservationLimit, or hold an IP
 	selecting    []*reservation // those of them that have selectors, or admit all Services
 	reserved     [2]int64       // number of reserved IPs, indexed by family
+
+	resourceQuota [2]*allowance // indexed by family; see trackResourceQuota
 }

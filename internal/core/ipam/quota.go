@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// allowance is the quota of one namespace in one pool and family.
+// allowance is the quota of one namespace in one family: that of a pool, or its ResourceQuota. Nil means no limit.
 type allowance struct {
 	limit int64
 	// charged is what counts against the limit: the IPs and pending DHCP leases that the namespace's Services use, or
@@ -16,7 +16,26 @@ type allowance struct {
 	charged map[resource]struct{}
 }
 
-func (a *allowance) exhausted() bool { return int64(len(a.charged)) >= a.limit }
+func newAllowance(limit int64) *allowance {
+	return &allowance{limit: limit, charged: map[resource]struct{}{}}
+}
+
+func (a *allowance) exhausted() bool { return a != nil && int64(len(a.charged)) >= a.limit }
+
+// allows reports whether there is room for r, or r counts already.
+func (a *allowance) allows(r resource) bool {
+	if !a.exhausted() {
+		return true
+	}
+	_, charged := a.charged[r]
+	return charged
+}
+
+func (a *allowance) charge(r resource) {
+	if a != nil {
+		a.charged[r] = struct{}{}
+	}
+}
 
 // allowance returns the quota of a namespace, or nil if it has no limit. If the pool has quotas, a namespace that is
 // not in the cache yet gets a limit of 0.
@@ -34,7 +53,7 @@ func (p *pool) allowance(ns *namespace, f model.Family) *allowance {
 			limit = 0
 		}
 		if limit != model.NoLimit {
-			a = &allowance{limit: limit, charged: map[resource]struct{}{}}
+			a = newAllowance(limit)
 		}
 		p.allowances[f][ns] = a
 	}
@@ -43,28 +62,21 @@ func (p *pool) allowance(ns *namespace, f model.Family) *allowance {
 
 // quotaAllows reports whether the namespace may have r: it has r already, or its quota has room.
 func (p *pool) quotaAllows(ns *namespace, r resource) bool {
-	a := p.allowance(ns, r.family())
-	if a == nil {
-		return true
-	}
-	_, charged := a.charged[r]
-	return charged || !a.exhausted()
+	return p.allowance(ns, r.family()).allows(r)
 }
 
 // quotaExhausted reports whether the namespace's quota has no room for another IP of the family.
 func (p *pool) quotaExhausted(ns *namespace, f model.Family) bool {
-	a := p.allowance(ns, f)
-	return a != nil && a.exhausted()
+	return p.allowance(ns, f).exhausted()
 }
 
-// chargeQuota counts r against the namespace's quota. The pool may be nil.
+// chargeQuota counts r against the namespace's quota in the pool, and against its ResourceQuota. The pool may be nil.
 func (p *pool) chargeQuota(ns *namespace, r resource) {
 	if p == nil {
 		return
 	}
-	if a := p.allowance(ns, r.family()); a != nil {
-		a.charged[r] = struct{}{}
-	}
+	p.allowance(ns, r.family()).charge(r)
+	ns.resourceQuota[r.family()].charge(r)
 }
 
 // whyOverQuota returns the message for a namespace whose quota is exhausted.

@@ -26,6 +26,7 @@ func TestRandomMultipleIPs(t *testing.T) {
 			checkShuffled(t, w, snap, r)
 			checkShared(t, snap, r)
 			checkLists(t, snap, r)
+			checkResourceQuotas(t, snap, r)
 			if t.Failed() {
 				t.Fatalf("seed %d, step %d\n%s", seed, step, format(r))
 			}
@@ -83,6 +84,35 @@ func checkLists(t *testing.T, snap model.Snapshot, r ipam.Result) {
 		}
 		if again := second.Services[i].Addresses; !slices.Equal(again, d.Addresses) {
 			t.Errorf("%s has %v, and after a second plan %v; it requests %+v", svc.Key, d.Addresses, again, svc.Request)
+		}
+	}
+}
+
+// checkResourceQuotas fails if a Service gets more IPs of a family than the ResourceQuota of its namespace allows,
+// apart from its first one, and from those that are shared or reserved.
+func checkResourceQuotas(t *testing.T, snap model.Snapshot, r ipam.Result) {
+	t.Helper()
+	holders := map[netip.Addr]int{}
+	for _, d := range r.Services {
+		for _, ip := range d.Addresses {
+			holders[ip]++
+		}
+	}
+	for _, h := range r.Reservations {
+		for _, held := range h.Addresses {
+			holders[held.Address]++
+		}
+	}
+	for _, d := range r.Services {
+		var added [2]int64
+		for _, ip := range d.Added {
+			if holders[ip] == 1 {
+				added[model.FamilyOf(ip)]++
+			}
+		}
+		limit := (&reference{snap: snap}).namespace(d.Key.Namespace).LoadBalancers
+		if limit != nil && slices.Max(added[:]) > max(*limit, 1) {
+			t.Errorf("%s gets %v, although its ResourceQuota allows %d", d.Key, d.Added, *limit)
 		}
 	}
 }

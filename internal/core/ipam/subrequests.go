@@ -100,6 +100,8 @@ func (svc *service) requestsOnlyExternalIPs(f model.Family) bool {
 // split returns the subrequests of a Service, ordered by its IP families. Within a family, an unrequested IP comes
 // first, so adding spec.externalIPs does not change the first entry of status.loadBalancer.ingress.
 func (p *planner) split(svc *service) []service {
+	svc.served = new([2]bool)
+	svc.ns.trackResourceQuota()
 	requested := p.explicitSubrequests(svc)
 	unrequested := slices.DeleteFunc(appendMissing(nil, svc.spec.Assigned...), func(ip netip.Addr) bool {
 		return slices.Contains(svc.spec.Request.Addresses, ip)

@@ -277,7 +277,7 @@ func allocationReasons() []Info {
 		{
 			Code: QuotaExceeded, Subject: Allocated,
 			Meaning: "The namespace's quota is exhausted.",
-			Fix:     "Delete unused Services, or raise the pool's spec.quotas.",
+			Fix:     "Delete unused Services, or raise the pool's spec.quotas or the namespace's ResourceQuota.",
 		},
 		{
 			Code: AddressReserved, Subject: Allocated,

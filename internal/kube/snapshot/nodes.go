@@ -82,7 +82,8 @@ func namespaces(objs []*corev1.Namespace, quotas []*corev1.ResourceQuota) []mode
 }
 
 // loadBalancerLimits returns, by namespace, how many Services of type LoadBalancer its ResourceQuotas allow. A
-// namespace without a limit has no entry. The allocator uses the limit to cap the namespace's reserved IPs.
+// namespace without a limit has no entry. The allocator uses the limit to cap the namespace's reserved IPs, and the
+// further IPs of its Services.
 func loadBalancerLimits(quotas []*corev1.ResourceQuota) map[string]*int64 {
 	resources := []corev1.ResourceName{corev1.ResourceServicesLoadBalancers, corev1.ResourceServices, "count/services"}
 	limits := make(map[string]*int64, len(quotas))
