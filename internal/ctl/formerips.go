@@ -3,6 +3,7 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,54 +15,96 @@ import (
 	"github.com/heraldlb/herald/internal/core/prose"
 )
 
+// wayBack is how a Service that an edit has renumbered can return to its former IPs.
+type wayBack struct {
+	// ips are the IPs to request.
+	ips []netip.Addr
+	// sharer, if set, uses one of them, and the two Services need the same sharing key first.
+	sharer *model.Service
+}
+
 // FormerIPHints returns a hint for each Service that an edit has renumbered, and that could have its former IPs
 // back. The hint ends with the command that requests them.
 func (v *View) FormerIPHints() map[model.ServiceKey]string {
-	requests := map[model.ServiceKey][]netip.Addr{}
+	ways := map[model.ServiceKey]wayBack{}
 	for _, former := range v.Snapshot.Remembered {
 		svc, exists := v.Service(former.Key)
 		if !exists || len(svc.Request.Addresses) > 0 { // a Service that requests IPs has chosen them
 			continue
 		}
-		if ips := v.withFormerIPs(svc, former.Addresses); !slices.Equal(ips, svc.Assigned) {
-			requests[svc.Key] = ips
+		if way := v.wayBack(svc, former); !slices.Equal(way.ips, svc.Assigned) {
+			ways[svc.Key] = way
 		}
 	}
-	if len(requests) == 0 {
+	if len(ways) == 0 {
 		return nil
 	}
 	// A refused request can cost a Service its current IP, so ask the allocator first.
-	trial := v.Snapshot
-	trial.Services = slices.Clone(trial.Services)
-	for i := range trial.Services {
-		if svc := &trial.Services[i]; requests[svc.Key] != nil {
-			svc.Request.Addresses = requests[svc.Key]
-		}
-	}
-	plan := dynamic.Plan(trial).Result
+	plan := dynamic.Plan(v.snapshotAfter(ways)).Result
 	hints := map[model.ServiceKey]string{}
-	for key, ips := range requests {
-		if slices.Equal(plan.DecisionOf(key).Addresses, ips) {
-			hints[key] = fmt.Sprintf("an edit changed the Service's IP. To return to %[1]s, run: "+
-				"kubectl annotate service %[2]s -n %[3]s %[4]s=%[1]s",
-				strings.Join(prose.Strings(ips), ","), key.Name, key.Namespace, api.AnnotationLoadBalancerIPs)
+	for key, way := range ways {
+		if slices.Equal(plan.DecisionOf(key).Addresses, way.ips) {
+			hints[key] = way.hint(key)
 		}
 	}
 	return hints
 }
 
-// withFormerIPs replaces each IP of a Service with the first former IP of its family, unless that is in use by a
-// Service with another sharing key.
-func (v *View) withFormerIPs(svc *model.Service, former []netip.Addr) []netip.Addr {
-	excludes := func(user *model.Service) bool { return svc.SharingKey == "" || user.SharingKey != svc.SharingKey }
-	ips := slices.Clone(svc.Assigned)
-	for i, ip := range svc.Assigned {
-		first := slices.IndexFunc(former, func(old netip.Addr) bool { return old.Is4() == ip.Is4() })
-		if first >= 0 && !slices.ContainsFunc(v.Announce.ServicesAt(former[first]), excludes) {
-			ips[i] = former[first]
+// wayBack replaces the IP of a Service in each family with the first former IP of that family.
+func (v *View) wayBack(svc *model.Service, former model.Remembered) wayBack {
+	way := wayBack{ips: slices.Clone(svc.Assigned)}
+	hasOtherKey := func(user *model.Service) bool { return svc.SharingKey == "" || user.SharingKey != svc.SharingKey }
+	for _, family := range svc.Families {
+		inFamily := func(ip netip.Addr) bool { return model.FamilyOf(ip) == family }
+		first := slices.IndexFunc(former.Addresses, inFamily)
+		if first < 0 || slices.Contains(svc.Assigned, former.Addresses[first]) {
+			continue
+		}
+		ip := former.Addresses[first]
+		if users := v.Announce.ServicesAt(ip); slices.ContainsFunc(users, hasOtherKey) {
+			way.sharer = users[0]
+		}
+		if current := slices.IndexFunc(way.ips, inFamily); current >= 0 {
+			way.ips[current] = ip
+		} else if way.sharer != nil && former.Displaced { // otherwise the controller assigns it by itself
+			way.ips = append(way.ips, ip)
 		}
 	}
-	return ips
+	return way
+}
+
+// snapshotAfter returns the snapshot as it would be if users followed all hints.
+func (v *View) snapshotAfter(ways map[model.ServiceKey]wayBack) model.Snapshot {
+	sharingKeys := map[model.ServiceKey]string{}
+	for key, way := range ways {
+		if way.sharer != nil {
+			sharingKeys[key] = cmp.Or(way.sharer.SharingKey, way.sharer.Key.String())
+			sharingKeys[way.sharer.Key] = sharingKeys[key]
+		}
+	}
+	trial := v.Snapshot
+	trial.Services = slices.Clone(trial.Services)
+	for i := range trial.Services {
+		svc := &trial.Services[i]
+		svc.SharingKey = cmp.Or(sharingKeys[svc.Key], svc.SharingKey)
+		if way, returns := ways[svc.Key]; returns {
+			svc.Request.Addresses = way.ips
+		}
+	}
+	return trial
+}
+
+// hint tells the owner of a Service what to do. It never reveals a sharing key.
+func (w wayBack) hint(key model.ServiceKey) string {
+	ips := strings.Join(prose.Strings(w.ips), ",")
+	share := ""
+	if w.sharer != nil {
+		share = fmt.Sprintf("give it and Service %s the same %s annotation, and then ",
+			w.sharer.Key, api.AnnotationAllowSharedIP)
+	}
+	return fmt.Sprintf("an edit changed the Service's IP. To return to %s, %srun: "+
+		"kubectl annotate service %s -n %s %s=%s",
+		ips, share, key.Name, key.Namespace, api.AnnotationLoadBalancerIPs, ips)
 }
 
 // FormerIPs returns the IPs that an edit has taken from a Service, for as long as the controller remembers them.

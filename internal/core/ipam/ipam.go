@@ -162,8 +162,8 @@ type PendingLease struct {
 type Cleared struct {
 	Address netip.Addr
 	Why     string // one clause for the event, e.g. `no pool contains it`
-	// Displaced means that the Service has not asked to give the IP up: the pools no longer allow it, or the Service
-	// still has the IP's sharing key, but an edit has made it incompatible. The caller should remember the IP.
+	// Displaced means that the Service has not asked to give the IP up: the pools no longer allow it, or an edit,
+	// such as the removal of its sharing key, has made it unable to share it. The caller should remember the IP.
 	Displaced bool `json:",omitempty"`
 }
 

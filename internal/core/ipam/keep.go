@@ -110,8 +110,7 @@ func (p *planner) keep(svc *service) {
 		}
 		if s := p.ledger.slots[ip]; why == "" && s != nil {
 			why = s.whyEvicted(svc)
-			keepsKey := s.key != "" && svc.spec.SharingKey == s.key
-			displaced = displaced || (svc.edited && keepsKey)
+			displaced = displaced || svc.edited
 		}
 		if why != "" {
 			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why), Displaced: displaced})

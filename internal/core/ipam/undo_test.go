@@ -77,6 +77,14 @@ func TestUndo(t *testing.T) {
 			[]string{spare + web, "pool a 192.0.2.0/29 namespaces=bank\nservice bank/new ask=192.0.2.5", right},
 			"new [192.0.2.5], " + stays,
 		},
+		"sharing key removed": {
+			[]string{
+				web + " key=k\nservice shop/dns has=192.0.2.5 from=a key=k ports=53",
+				"service shop/web",
+				"delete service shop/dns\npool a 192.0.2.4/30",
+			},
+			back,
+		},
 		"released on request": {[]string{spare + web, "service shop/web askpool=spare", "service shop/web"}, stays},
 	} {
 		var c cluster

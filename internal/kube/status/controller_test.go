@@ -608,9 +608,10 @@ func TestEvictionEvent(t *testing.T) {
 			s.Spec.Ports[0].Port = port
 		})
 	}
-	for want, edit := range map[string]func(*corev1.Service){
-		"b Warning ClearAssignment": func(s *corev1.Service) { s.Spec.ExternalTrafficPolicy = "Local" },
-		"b Normal ClearAssignment":  func(s *corev1.Service) { delete(s.Annotations, api.AnnotationAllowSharedIP) },
+	const want = "b Warning ClearAssignment"
+	for _, edit := range []func(*corev1.Service){
+		func(s *corev1.Service) { s.Spec.ExternalTrafficPolicy = "Local" },
+		func(s *corev1.Service) { delete(s.Annotations, api.AnnotationAllowSharedIP) },
 	} {
 		o := cluster(sharer("a", 80), sharer("b", 25))
 		o = apply(t, o, reconcile(o, opt))
