@@ -75,7 +75,7 @@ func TestEncoderEqualsFreshOne(t *testing.T) {
 			if !bytes.Equal(file, mustEncode(t, &encoder{}, input)) {
 				t.Fatalf("seed %d, step %d: the file differs from that of a fresh encoder", seed, step)
 			}
-			decoded, err := decodeInput(bytes.NewReader(file), "node1")
+			decoded, err := decodeInput(bytes.NewReader(file), "node1", currentBoot())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -109,12 +109,12 @@ func TestFileTruncatedBetweenChunks(t *testing.T) {
 	t.Parallel()
 	c := savingCluster{objs: benchCluster(500, false)}
 	file := mustEncode(t, &c.encoder, c.input())
-	if _, err := decodeInput(bytes.NewReader(file), "node1"); err != nil {
+	if _, err := decodeInput(bytes.NewReader(file), "node1", currentBoot()); err != nil {
 		t.Fatalf("the complete file does not load: %v", err)
 	}
 	for key, lost := range c.encoder.chunks {
 		truncated, _, _ := bytes.Cut(file, lost.stream)
-		if _, err := decodeInput(bytes.NewReader(truncated), "node1"); err == nil {
+		if _, err := decodeInput(bytes.NewReader(truncated), "node1", currentBoot()); err == nil {
 			t.Errorf("the file loads although it ends before Service %s", key)
 		}
 	}
