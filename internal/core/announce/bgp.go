@@ -44,52 +44,81 @@ func Partition(all []Announcement, keep func(netip.Addr) bool) (kept []Announcem
 // planBGP fills in r.BGP and r.TerminatingBGP. Unlike with ARP, any number of nodes may announce a VIP, so no node
 // depends on another.
 func (r *Result) planBGP() {
-	if len(r.snapshot.BGPAdvertisements) == 0 {
+	ads := r.BGPAdvertisementsOn(r.Self)
+	if len(ads) == 0 {
 		return
 	}
-	node, _ := r.eligibleNode(r.Self)
-	if node == nil {
-		return
-	}
+	r.BGP = make([]Announcement, 0, len(r.snapshot.Services))
 	for i := range r.snapshot.Services {
-		if svc := &r.snapshot.Services[i]; servesOn(svc, node.Name) {
-			r.addAnnouncements(svc, node)
+		if svc := &r.snapshot.Services[i]; servesOn(svc, r.Self) {
+			r.BGP = r.appendAnnouncements(r.BGP, svc, r.Self, ads)
 		} else if svc.HealthPort != 0 {
-			r.addTerminating(svc, node)
+			r.addTerminating(svc, ads)
 		}
 	}
 }
 
-// addAnnouncements appends to r.BGP what a node announces for a Service that it can serve.
-func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
+// BGPAdvertisementsOn returns the indexes of the BGPAdvertisements that select a node. It returns none if the node may
+// not announce VIPs at all.
+func (r *Result) BGPAdvertisementsOn(name model.NodeName) []int {
+	node, _ := r.eligibleNode(name)
+	if node == nil {
+		return nil
+	}
+	return r.selecting(r.allBGPAds, node)
+}
+
+// Announcements returns what Result.BGP would be for any node, but only for the given Services of the snapshot. ads are
+// some or all of BGPAdvertisementsOn(node).
+func (r *Result) Announcements(node model.NodeName, ads []int, services []*model.Service) (out []Announcement) {
+	for _, svc := range services {
+		if servesOn(svc, node) {
+			out = r.appendAnnouncements(out, svc, node, ads)
+		}
+	}
+	return out
+}
+
+// FollowsEndpoints reports whether the Announcements of a Service depend on where Pods run: it has
+// externalTrafficPolicy Local, or shares an IP with a Service that does. Otherwise they depend only on the
+// advertisements.
+func (r *Result) FollowsEndpoints(svc *model.Service) bool {
+	return svc.Local || slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool {
+		shared := r.shared[ip]
+		return shared != nil && (shared.placement.local() != nil || shared.placement.isRanked())
+	})
+}
+
+// appendAnnouncements appends what a node announces for a Service that it can serve. ads select the node.
+func (r *Result) appendAnnouncements(
+	out []Announcement, svc *model.Service, node model.NodeName, ads []int,
+) []Announcement {
 	for _, ip := range svc.Assigned {
-		if !r.sharersServe(ip, node.Name) {
+		if !r.sharersServe(ip, node) {
 			continue
 		}
 		endpoints := 0
 		if placing := r.placingAt(ip); placing != nil {
-			endpoints = placing.EndpointsOn(node.Name)
+			endpoints = placing.EndpointsOn(node)
 		}
-		for _, ad := range r.bgpAdsFor(ip, node) {
-			if r.BGP == nil {
-				r.BGP = make([]Announcement, 0, len(r.snapshot.Services))
-			}
-			r.BGP = append(r.BGP, Announcement{
+		for _, ad := range r.covering(ads, ip) {
+			out = append(out, Announcement{
 				Service:       svc.Key,
 				Address:       ip,
 				Advertisement: ad,
 				Endpoints:     endpoints,
 				HealthPort:    svc.HealthPort,
-				Missing:       r.missingAt(ip, node.Name),
+				Missing:       r.missingAt(ip, node),
 			})
 		}
 	}
+	return out
 }
 
-// addTerminating appends to r.TerminatingBGP the routes of a Service if the node has only terminating endpoints of it.
-// The node may keep these routes until another one has taken over, but does not begin to advertise them.
-func (r *Result) addTerminating(svc *model.Service, node *model.Node) {
-	i := slices.IndexFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == node.Name })
+// addTerminating appends to r.TerminatingBGP the routes of a Service if Self has only terminating endpoints of it. It
+// may keep these routes until another node has taken over, but does not begin to advertise them. ads select Self.
+func (r *Result) addTerminating(svc *model.Service, ads []int) {
+	i := slices.IndexFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == r.Self })
 	if i < 0 {
 		return
 	}
@@ -97,14 +126,14 @@ func (r *Result) addTerminating(svc *model.Service, node *model.Node) {
 		if placing := r.placingAt(ip); placing == nil || placing.Key != svc.Key {
 			continue
 		}
-		for _, ad := range r.bgpAdsFor(ip, node) {
+		for _, ad := range r.covering(ads, ip) {
 			r.TerminatingBGP = append(r.TerminatingBGP, Announcement{
 				Service:       svc.Key,
 				Address:       ip,
 				Advertisement: ad,
 				Endpoints:     svc.Endpoints[i].Terminating,
 				HealthPort:    svc.HealthPort,
-				Missing:       r.missingAt(ip, node.Name) &^ MissingOldest, // its terminating Pods still serve
+				Missing:       r.missingAt(ip, r.Self) &^ MissingOldest, // its terminating Pods still serve
 			})
 		}
 	}
@@ -155,19 +184,36 @@ func (r *Result) placingAt(ip netip.Addr) *model.Service {
 }
 
 // bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. If node is nil, node
-// selectors are ignored. For a shared IP, the advertisements are matched against the first Service in r.users, normally
-// the oldest.
+// selectors are ignored.
 func (r *Result) bgpAdsFor(ip netip.Addr, node *model.Node) []int {
+	ads := r.covering(r.allBGPAds, ip)
+	if node == nil {
+		return ads
+	}
+	return r.selecting(ads, node)
+}
+
+// covering returns those of the BGPAdvertisements that cover an IP. For a shared IP, they are matched against the first
+// Service in r.users, normally the oldest.
+func (r *Result) covering(ads []int, ip netip.Addr) (out []int) {
 	svc := r.parts[r.users[ip][0]].Service
 	pools := r.selection.poolsOf(ip, svc)
-	var ads []int
-	for i := range r.snapshot.BGPAdvertisements {
-		ad := &r.snapshot.BGPAdvertisements[i]
-		if covers(&ad.Scope, svc, pools) && (node == nil || ad.SelectsNode(node.Labels)) {
-			ads = append(ads, i)
+	for _, i := range ads {
+		if covers(&r.snapshot.BGPAdvertisements[i].Scope, svc, pools) {
+			out = append(out, i)
 		}
 	}
-	return ads
+	return out
+}
+
+// selecting returns those of the BGPAdvertisements that select a node.
+func (r *Result) selecting(ads []int, node *model.Node) (out []int) {
+	for _, i := range ads {
+		if r.snapshot.BGPAdvertisements[i].SelectsNode(node.Labels) {
+			out = append(out, i)
+		}
+	}
+	return out
 }
 
 // bgpAdsOf is bgpAdsFor for all IPs of a Service. The result may have duplicates.
@@ -261,7 +307,6 @@ func (r *Result) hasPeer(ads []int, node *model.Node) bool {
 // advertisedTo reports whether one of the advertisements is sent to a peer.
 func (r *Result) advertisedTo(ads []int, peer *model.Peer) bool {
 	return slices.ContainsFunc(ads, func(ad int) bool {
-		peers := r.snapshot.BGPAdvertisements[ad].Peers
-		return len(peers) == 0 || slices.Contains(peers, peer.Name)
+		return r.snapshot.BGPAdvertisements[ad].SelectsPeer(peer.Name)
 	})
 }

@@ -4,6 +4,7 @@ package announce
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -90,18 +91,10 @@ func (r *Result) Paths(reports *Reports) map[model.Part][]Path {
 			waitingNodes[key] = append(waitingNodes[key], node)
 		}
 	}
-	cache := map[string][]Path{}
+	finder := r.newPathFinder(reports)
 	for i := range r.parts {
 		svc := r.parts[i].Service
-		cacheKey := r.pathsCacheKey(svc)
-		paths, cached := cache[cacheKey]
-		if !cached {
-			paths = r.pathsOf(svc, reports)
-		}
-		if cacheKey != "" {
-			cache[cacheKey] = paths
-		}
-		out[r.parts[i].id()] = withWaiting(paths, waitingNodes[svc.Key])
+		out[r.parts[i].id()] = withWaiting(finder.pathsOf(svc), waitingNodes[svc.Key])
 	}
 	return out
 }
@@ -120,35 +113,82 @@ func withWaiting(paths []Path, nodes []model.NodeName) []Path {
 	return paths
 }
 
-// pathsCacheKey returns a key that Services share only if their paths are equal. It is empty if the paths depend on the
-// endpoints of the Service, or of one that shares its IP (placingAt), and so cannot be shared.
-func (r *Result) pathsCacheKey(svc *model.Service) string {
-	if svc.Local || !serves(svc) {
-		return ""
-	}
-	var key []byte
-	for _, ip := range svc.Assigned {
-		if r.placingAt(ip) != nil {
-			return ""
+// pathFinder finds the paths of Services, and caches what they have in common.
+type pathFinder struct {
+	*Result
+	reports *Reports
+	// firstAlike maps the index of each BGPAdvertisement to that of the first one with the same node selectors and
+	// peers. Such advertisements give the same paths.
+	firstAlike []int
+	// peers caches the BGPPeers that select each node.
+	peers map[*model.Node][]*model.Peer
+	// paths caches the paths by cacheKey.
+	paths map[string][]Path
+}
+
+func (r *Result) newPathFinder(reports *Reports) *pathFinder {
+	f := &pathFinder{Result: r, reports: reports, peers: map[*model.Node][]*model.Peer{}, paths: map[string][]Path{}}
+	first := map[string]int{}
+	for i := range r.snapshot.BGPAdvertisements {
+		ad := &r.snapshot.BGPAdvertisements[i]
+		key := fmt.Sprintf("%q %q", ad.NodeSelectors, ad.Peers)
+		if _, seen := first[key]; !seen {
+			first[key] = i
 		}
-		key = append(key, byte(model.FamilyOf(ip)))
-		key = appendIndexes(key, r.bgpAdsFor(ip, nil))
+		f.firstAlike = append(f.firstAlike, first[key])
+	}
+	return f
+}
+
+// advertisedIP is an IP with the BGPAdvertisements that cover it, whichever nodes they select.
+type advertisedIP struct {
+	ip  netip.Addr
+	ads []int
+}
+
+// pathsOf returns the paths of one Service, by node.
+func (f *pathFinder) pathsOf(svc *model.Service) []Path {
+	if len(svc.Assigned) == 0 || !serves(svc) {
+		return nil
+	}
+	ips := make([]advertisedIP, len(svc.Assigned))
+	for i, ip := range svc.Assigned {
+		ads := f.bgpAdsFor(ip, nil)
+		for j, ad := range ads {
+			ads[j] = f.firstAlike[ad]
+		}
+		ips[i] = advertisedIP{ip: ip, ads: sorted.Set(ads)}
+	}
+	followsSharer := func(ip netip.Addr) bool { return f.placingAt(ip) != nil }
+	if svc.Local || slices.ContainsFunc(svc.Assigned, followsSharer) {
+		return f.find(svc, ips)
+	}
+	key := cacheKey(ips)
+	if _, cached := f.paths[key]; !cached {
+		f.paths[key] = f.find(svc, ips)
+	}
+	return f.paths[key]
+}
+
+// cacheKey returns a key that Services share only if their paths are equal, unless these depend on endpoints.
+func cacheKey(ips []advertisedIP) string {
+	var key []byte
+	for _, a := range ips {
+		key = append(key, byte(model.FamilyOf(a.ip)))
+		key = appendIndexes(key, a.ads)
 	}
 	return string(key)
 }
 
-// pathsOf returns the paths of one Service, by node.
-func (r *Result) pathsOf(svc *model.Service, reports *Reports) []Path {
-	if len(svc.Assigned) == 0 || !serves(svc) {
-		return nil
-	}
+// find is pathsOf without the cache.
+func (f *pathFinder) find(svc *model.Service, ips []advertisedIP) []Path {
 	var paths []Path
-	for _, name := range r.possibleNodes(svc) {
-		node, _ := r.eligibleNode(name)
+	for _, name := range f.possibleNodes(svc) {
+		node, _ := f.eligibleNode(name)
 		if node == nil || !servesOn(svc, name) {
 			continue
 		}
-		if path, ok := r.path(svc.Assigned, node, reports.Sessions[name]); ok {
+		if path, ok := f.path(ips, node); ok {
 			paths = append(paths, path)
 		}
 	}
@@ -173,27 +213,41 @@ func (r *Result) possibleNodes(svc *model.Service) []model.NodeName {
 
 // path returns the path of a Service's IPs from one node. It reports false if the node has no peer that an
 // advertisement of these IPs is sent to. A peer counts for that even if it does not carry the IP's family.
-func (r *Result) path(ips []netip.Addr, node *model.Node, sessions Sessions) (Path, bool) {
+func (f *pathFinder) path(ips []advertisedIP, node *model.Node) (Path, bool) {
 	path := Path{Node: node.Name}
 	hasPeer := false
-	for _, ip := range ips {
-		if !r.sharersServe(ip, node.Name) {
+	for _, a := range ips {
+		ads := f.selecting(a.ads, node)
+		if len(ads) == 0 || !f.sharersServe(a.ip, node.Name) {
 			continue
 		}
-		ads := r.bgpAdsFor(ip, node)
-		family := model.FamilyOf(ip)
-		for i := range r.snapshot.Peers {
-			peer := &r.snapshot.Peers[i]
-			if !r.advertisedTo(ads, peer) || !peer.Selects(node) {
+		family := model.FamilyOf(a.ip)
+		for _, peer := range f.peersOf(node) {
+			if !f.advertisedTo(ads, peer) {
 				continue
 			}
 			hasPeer = true
 			if peer.Carries(family) {
-				path.addPeer(peer.Name, family, sessions)
+				path.addPeer(peer.Name, family, f.reports.Sessions[node.Name])
 			}
 		}
 	}
 	path.Peers = sorted.Set(path.Peers)
 	path.Up = sorted.Set(path.Up)
 	return path, hasPeer
+}
+
+// peersOf returns the BGPPeers that select a node.
+func (f *pathFinder) peersOf(node *model.Node) []*model.Peer {
+	peers, cached := f.peers[node]
+	if cached {
+		return peers
+	}
+	for i := range f.snapshot.Peers {
+		if peer := &f.snapshot.Peers[i]; peer.Selects(node) {
+			peers = append(peers, peer)
+		}
+	}
+	f.peers[node] = peers
+	return peers
 }

@@ -196,9 +196,7 @@ func (p *planner) advertisement(a announce.Announcement) *model.BGPAdvertisement
 
 // advertises reports whether a session gets a route for an announcement.
 func (p *planner) advertises(s *Session, a announce.Announcement) bool {
-	peers := p.advertisement(a).Peers
-	selected := len(peers) == 0 || slices.Contains(peers, s.Peer)
-	return selected && s.Key.carries(a.Address)
+	return p.advertisement(a).SelectsPeer(s.Peer) && s.Key.carries(a.Address)
 }
 
 // carries reports whether the session is configured for the family of an IP.

@@ -72,6 +72,11 @@ func (a *BGPAdvertisement) Aggregate(ip netip.Addr) netip.Prefix {
 	return netip.PrefixFrom(ip, length).Masked()
 }
 
+// SelectsPeer reports whether the advertisement is sent to a BGPPeer.
+func (a *BGPAdvertisement) SelectsPeer(name string) bool {
+	return len(a.Peers) == 0 || slices.Contains(a.Peers, name)
+}
+
 // LargeCommunity is a BGP large community (RFC 8092).
 type LargeCommunity struct {
 	Global, Local1, Local2 uint32
