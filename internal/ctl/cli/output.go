@@ -42,6 +42,7 @@ type outputFlag struct {
 func (o *outputFlag) Set(text string) error {
 	o.text = text
 	o.format.Wide = text == "wide"
+	o.format.JSON = text == "json"
 	switch text {
 	case "table", "wide":
 		o.format.Encode = nil

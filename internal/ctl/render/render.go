@@ -8,11 +8,11 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
-	"text/tabwriter"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/liggitt/tabwriter"
 
 	"github.com/heraldlb/herald/internal/core/prose"
 )
@@ -21,49 +21,12 @@ import (
 type Format struct {
 	// Encode, if set, writes the report's data instead of text. The data encodes as a JSON object.
 	Encode func(w io.Writer, data any) error
-	// Wide adds columns to tables, and shows more of the lists in their cells.
+	// JSON means that Encode writes indented JSON, which can be streamed.
+	JSON bool
+	// Wide adds columns to tables, shows more of the lists in their cells, and does not summarize.
 	Wide bool
 	// NoHeaders prints only the rows of a table.
 	NoHeaders bool
-}
-
-// How many items of a list one cell of a table shows.
-const (
-	cellItems     = 3
-	wideCellItems = 100
-)
-
-// Table describes how a list of T is printed.
-type Table[T any] struct {
-	// Titles are those of the columns that are always shown. The columns of WideTitles follow them with -o wide.
-	Titles, WideTitles []string
-	// Cells returns the cells of all columns for one row. A list in a cell is cut off after limit items.
-	Cells func(row *T, limit int) []string
-}
-
-// Print writes rows as a table or, if the format has an encoder, encodes data.
-func (t Table[T]) Print(w io.Writer, format Format, rows []T, data map[string]any) error {
-	if format.Encode != nil {
-		return format.Encode(w, data)
-	}
-	titles := t.Titles
-	limit := cellItems
-	if format.Wide {
-		titles = slices.Concat(titles, t.WideTitles)
-		limit = wideCellItems
-	}
-	tabs := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
-	if !format.NoHeaders {
-		fmt.Fprintln(tabs, strings.Join(titles, "\t"))
-	}
-	for i := range rows {
-		cells := t.Cells(&rows[i], limit)[:len(titles)]
-		for j := range cells {
-			cells[j] = OrDash(escapeControls(cells[j], ""))
-		}
-		fmt.Fprintln(tabs, strings.Join(cells, "\t"))
-	}
-	return tabs.Flush()
 }
 
 // Aligned indents lines, and aligns their tab-separated columns.
@@ -99,6 +62,9 @@ func (e escapingWriter) Write(text []byte) (int, error) {
 
 // escapeControls writes control characters in the form \u001b, which is also valid in JSON. It keeps those in except.
 func escapeControls(text, except string) string {
+	if isPlainASCII(text, except) {
+		return text
+	}
 	var b strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
@@ -110,6 +76,16 @@ func escapeControls(text, except string) string {
 		text = text[size:]
 	}
 	return b.String()
+}
+
+// isPlainASCII reports whether a text has only printable ASCII characters, and those in except.
+func isPlainASCII(text, except string) bool {
+	for i := range len(text) {
+		if c := text[i]; (c < ' ' || c > '~') && strings.IndexByte(except, c) < 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // OrDash returns s, or "-" if it is empty, so that an empty cell of a table is visible.
