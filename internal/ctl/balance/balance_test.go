@@ -103,3 +103,32 @@ func TestSiblingsAreSpread(t *testing.T) {
 		t.Errorf("moves %v, want %v", got, want)
 	}
 }
+
+// afterPowerCut returns groups that all nodes could own, but that are on the first three.
+func afterPowerCut(groups, nodes int) []balance.Assignment {
+	var candidates []model.NodeName
+	for n := range nodes {
+		candidates = append(candidates, model.NodeName(fmt.Sprint("n", n)))
+	}
+	var out []balance.Assignment
+	for i := range groups {
+		key := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
+		out = append(out, balance.Assignment{Key: key, Owner: candidates[i%3], Candidates: candidates})
+	}
+	return out
+}
+
+// Each move breaks connections, so the three owners keep their share, and no group moves twice.
+func TestFewestMovesInLargeCluster(t *testing.T) {
+	t.Parallel()
+	if got, want := len(balance.Plan(afterPowerCut(10_000, 1000))), 10_000-3*10; got != want {
+		t.Errorf("%d moves, want %d", got, want)
+	}
+}
+
+func BenchmarkPlan(b *testing.B) {
+	assignments := afterPowerCut(10_000, 1000)
+	for b.Loop() {
+		balance.Plan(assignments)
+	}
+}
