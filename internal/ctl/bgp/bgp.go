@@ -10,13 +10,10 @@ import (
 	"io"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
-	"github.com/heraldlb/herald/internal/core/announce"
 	corebgp "github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
@@ -62,22 +59,6 @@ func (s *Session) canSend(p netip.Prefix) bool {
 	return !slices.Contains(s.Unsent, model.FamilyOf(p.Addr()).String())
 }
 
-// Route is a prefix that a node should advertise to a router.
-type Route struct {
-	Node        string       `json:"node"`
-	Peer        string       `json:"peer"`
-	Prefix      netip.Prefix `json:"prefix"`
-	LocalPref   uint32       `json:"localPref,omitempty"`
-	Prepend     uint8        `json:"asPathPrepend,omitempty"`
-	MED         uint32       `json:"med,omitempty"`
-	Communities []string     `json:"communities,omitempty"`
-	// Bandwidth is the value of the link bandwidth community, in bytes per second.
-	Bandwidth float32  `json:"bandwidth,omitempty"`
-	Services  []string `json:"services"`
-	// Established is true if the node reports that the session is up.
-	Established bool `json:"established"`
-}
-
 // Filter selects sessions and routes. An empty field selects all.
 type Filter struct {
 	Node, Peer string
@@ -91,46 +72,17 @@ func (f *Filter) admits(node, session string) bool {
 	return ctl.Matches(f.Node, node) && ctl.Matches(f.Peer, peer)
 }
 
-// planNode plans the sessions and routes of one node as its speaker does, but without passwords. A node without a
-// speaker has none, even if a BGPPeer selects it.
-func planNode(v *ctl.View, s *model.Snapshot, node model.NodeName, vips []announce.Announcement) corebgp.Desired {
-	if v.LacksSpeaker(node) {
-		return corebgp.Desired{}
-	}
-	// Only the node sees its default routes, so its gateways are taken from the sessions that it reports.
-	resolver := corebgp.Resolver{Node: node, Known: v.Gateways[node]}
-	noGateways := func() []corebgp.Gateway { return nil }
-	return corebgp.Plan(resolver.Resolve(s, noGateways, nil), node, vips, corebgp.Inputs{Secret: noPassword})
-}
-
-func noPassword(string) (corebgp.Password, error) { return "", nil }
-
-// eachSession calls visit for each desired session that the filter selects, with its node and that node's whole plan.
-func eachSession(v *ctl.View, f Filter, visit func(model.NodeName, *corebgp.Session, *corebgp.Desired)) {
-	for i := range v.Snapshot.Nodes {
-		node := v.Snapshot.Nodes[i].Name
-		if !ctl.Matches(f.Node, string(node)) {
-			continue
-		}
-		plan := planNode(v, &v.Snapshot, node, announce.Plan(&v.Snapshot, node).BGP)
-		for j := range plan.Sessions {
-			if f.admits(string(node), plan.Sessions[j].Peer) {
-				visit(node, &plan.Sessions[j], &plan)
-			}
-		}
-	}
+// admitsService reports whether the filter selects the routes of a Service.
+func (f *Filter) admitsService(key model.ServiceKey) bool {
+	return (f.Service == model.ServiceKey{} || f.Service == key) && ctl.Matches(f.Namespace, key.Namespace)
 }
 
 // DesiredSessions returns the sessions that should exist. It does not plan their routes, which takes long in a large
 // cluster.
 func DesiredSessions(v *ctl.View) []Session {
 	out := []Session{}
-	for i := range v.Snapshot.Nodes {
-		node := v.Snapshot.Nodes[i].Name
-		plan := planNode(v, &v.Snapshot, node, nil)
-		for j := range plan.Sessions {
-			out = append(out, describeSession(v, node, &plan.Sessions[j]))
-		}
+	for s := range plannedSessions(v, Filter{}) {
+		out = append(out, describeSession(v, s.node, &s.Session))
 	}
 	return out
 }
@@ -157,13 +109,16 @@ func Sessions(v *ctl.View, f Filter) ([]Session, error) {
 		return nil, err
 	}
 	out := []Session{}
-	eachSession(v, f, func(node model.NodeName, s *corebgp.Session, _ *corebgp.Desired) {
-		out = append(out, describeSession(v, node, s))
-	})
+	desired := map[ctl.SessionID]bool{}
+	planned := slices.Collect(plannedSessions(v, f))
+	for i, routes := range newRoutePlanner(v, v.Snapshot.Services).countRoutes(planned) {
+		s := describeSession(v, planned[i].node, &planned[i].Session)
+		s.Desired = routes
+		out = append(out, s)
+		desired[ctl.SessionID{Node: s.Node, Peer: s.Peer}] = true
+	}
 	for _, obj := range v.Cluster.BGPSessions { // add those that are reported, but no longer desired
-		id := ctl.SessionIDOf(obj)
-		listed := slices.ContainsFunc(out, func(s Session) bool { return s.Node == id.Node && s.Peer == id.Peer })
-		if !listed && f.admits(id.Node, id.Peer) {
+		if id := ctl.SessionIDOf(obj); !desired[id] && f.admits(id.Node, id.Peer) {
 			s := reportedSession(obj)
 			s.Problem = cmp.Or(v.WhyStale(model.NodeName(id.Node)), "no BGPPeer defines this session any more")
 			out = append(out, s)
@@ -224,95 +179,6 @@ func describeSession(v *ctl.View, node model.NodeName, desired *corebgp.Session)
 	return s
 }
 
-// Routes lists the routes that nodes should advertise, sorted by node, peer and prefix. It returns an error if the
-// filter names an unknown object.
-func Routes(v *ctl.View, f Filter) ([]Route, error) {
-	if err := validateFilter(v, f); err != nil {
-		return nil, err
-	}
-	out := []Route{}
-	eachSession(v, f, func(node model.NodeName, s *corebgp.Session, plan *corebgp.Desired) {
-		out = append(out, sessionRoutes(v, node, s, plan, f.Service)...)
-	})
-	if f.Namespace != "" {
-		inNamespace := func(service string) bool { return strings.HasPrefix(service, f.Namespace+"/") }
-		out = slices.DeleteFunc(out, func(r Route) bool { return !slices.ContainsFunc(r.Services, inNamespace) })
-	}
-	slices.SortStableFunc(out, func(a, b Route) int {
-		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
-	})
-	return out, nil
-}
-
-// sessionRoutes returns the desired routes of a session for one Service or, if the key is zero, for all.
-func sessionRoutes(
-	v *ctl.View, node model.NodeName, s *corebgp.Session, plan *corebgp.Desired, service model.ServiceKey,
-) []Route {
-	var out []Route
-	established := describeSession(v, node, s).State == string(v1alpha1.SessionEstablished)
-	internal := s.Key.LocalAS == s.Key.PeerAS || s.Key.Dynamic == "internal"
-	services := servicesByPrefix(s, plan)
-	for _, desired := range s.Routes {
-		if service != (model.ServiceKey{}) && !slices.Contains(services[desired.Prefix], service) {
-			continue
-		}
-		r := Route{
-			Node:        string(node),
-			Peer:        s.Peer,
-			Prefix:      desired.Prefix,
-			MED:         desired.MED,
-			Communities: formatCommunities(desired.Attributes),
-			Bandwidth:   desired.Bandwidth,
-			Services:    prose.Strings(services[desired.Prefix]),
-			Established: established,
-		}
-		if internal {
-			r.LocalPref = desired.LocalPref // not sent to external peers (RFC 4271, section 5.1.5)
-		} else {
-			r.Prepend = desired.Prepend
-		}
-		out = append(out, r)
-	}
-	return out
-}
-
-// servicesByPrefix returns for each route of a session the sorted Services that have an IP in it.
-func servicesByPrefix(s *corebgp.Session, plan *corebgp.Desired) map[netip.Prefix][]model.ServiceKey {
-	lengths := map[int]bool{}
-	for _, r := range s.Routes {
-		lengths[r.Prefix.Bits()] = true
-	}
-	out := make(map[netip.Prefix][]model.ServiceKey, len(s.Routes))
-	for _, svc := range plan.Services {
-		if !slices.Contains(svc.Peers, s.Peer) {
-			continue
-		}
-		for _, ip := range svc.Addresses {
-			for bits := range lengths { // the order does not matter: each length appends to another list
-				if prefix, err := ip.Prefix(bits); err == nil {
-					out[prefix] = append(out[prefix], svc.Service)
-				}
-			}
-		}
-	}
-	for prefix, list := range out {
-		out[prefix] = slices.Compact(list)
-	}
-	return out
-}
-
-// formatCommunities returns standard (RFC 1997) and large (RFC 8092) communities as a BGPAdvertisement spells them.
-func formatCommunities(a corebgp.Attributes) []string {
-	var out []string
-	for _, c := range a.Communities {
-		out = append(out, fmt.Sprintf("%d:%d", c>>16, c&0xffff))
-	}
-	for _, c := range a.Large {
-		out = append(out, fmt.Sprintf("large:%d:%d:%d", c.Global, c.Local1, c.Local2))
-	}
-	return out
-}
-
 // PrintSessions writes the list in the given format.
 func PrintSessions(w io.Writer, list []Session, format render.Format) error {
 	return render.Table[Session]{
@@ -325,23 +191,4 @@ func PrintSessions(w io.Writer, list []Session, format render.Format) error {
 			}
 		},
 	}.Print(w, format, list, map[string]any{"sessions": list})
-}
-
-// PrintRoutes writes the list in the given format.
-func PrintRoutes(w io.Writer, list []Route, format render.Format) error {
-	return render.Table[Route]{
-		Titles:     []string{"PREFIX", "NODE", "PEER", "SESSION", "LOCAL PREF", "COMMUNITIES", "SERVICES"},
-		WideTitles: []string{"PREPEND", "MED"},
-		Cells: func(r *Route, limit int) []string {
-			localPref := ""
-			if r.LocalPref != 0 {
-				localPref = fmt.Sprint(r.LocalPref)
-			}
-			return []string{
-				r.Prefix.String(), r.Node, r.Peer, render.UpOrDown(r.Established), localPref,
-				strings.Join(r.Communities, ","), render.Abbreviate(r.Services, limit),
-				fmt.Sprint(r.Prepend), fmt.Sprint(r.MED),
-			}
-		},
-	}.Print(w, format, list, map[string]any{"routes": list})
 }

@@ -5,7 +5,6 @@ package bgp
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 
@@ -95,10 +94,10 @@ func TracePaths(v *ctl.View, svc ctl.Part, f Filter) []Path {
 		return []Path{newPath("", "", verdict, bgpFix(v, svc.ID, verdict.Code))}
 	}
 	out := []Path{}
-	snap := planningScope(v, svc.Service, f)
+	services := planningScope(v, svc.Service, f)
 	for i := range v.Snapshot.Nodes {
 		if node := &v.Snapshot.Nodes[i]; ctl.Matches(f.Node, string(node.Name)) {
-			out = append(out, nodePaths(v, snap, svc, node, f)...)
+			out = append(out, nodePaths(v, services, svc, node, f)...)
 		}
 	}
 	// If some paths are configured, the others are most likely left out on purpose, and need no fix.
@@ -128,23 +127,22 @@ func bgpFix(v *ctl.View, id model.Part, code reason.Code) string {
 // maxPlanSize limits the product of nodes and Services for which one explanation plans routes.
 const maxPlanSize = 50_000
 
-// planningScope returns the snapshot from which each node's routes are planned. Planning everything would be too slow
-// in a large cluster, so there it contains only the Services that share an IP with svc. The expected route count is
-// then too low to detect a router that is missing some of its routes.
-func planningScope(v *ctl.View, svc *model.Service, f Filter) *model.Snapshot {
-	if f.Node != "" || len(v.Snapshot.Nodes)*len(v.Snapshot.Services) <= maxPlanSize {
-		return &v.Snapshot
+// planningScope returns the Services for which each node's routes are planned. Planning all would be too slow in a
+// large cluster, so there it returns only those that share an IP with svc. The expected route count is then too low to
+// detect a router that is missing some of its routes.
+func planningScope(v *ctl.View, svc *model.Service, f Filter) (services []*model.Service) {
+	all := f.Node != "" || len(v.Snapshot.Nodes)*len(v.Snapshot.Services) <= maxPlanSize
+	isShared := func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) }
+	for i := range v.Snapshot.Services {
+		if other := &v.Snapshot.Services[i]; all || slices.ContainsFunc(other.Assigned, isShared) {
+			services = append(services, other)
+		}
 	}
-	narrow := v.Snapshot
-	narrow.L2Advertisements = nil
-	narrow.Services = slices.DeleteFunc(slices.Clone(v.Snapshot.Services), func(s model.Service) bool {
-		return !slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })
-	})
-	return &narrow
+	return services
 }
 
-// nodePaths returns the paths from one node to the routers that the filter selects. Routes are planned from snap.
-func nodePaths(v *ctl.View, snap *model.Snapshot, svc ctl.Part, node *model.Node, f Filter) []Path {
+// nodePaths returns the paths from one node to the routers that the filter selects. It plans the routes of services.
+func nodePaths(v *ctl.View, services []*model.Service, svc ctl.Part, node *model.Node, f Filter) []Path {
 	why := v.Announce.Explain(announce.ProtocolBGP, svc.ID, node.Name)
 	if why.Code != "" && why.Code != reason.NodeNoPeer {
 		why.Text = render.TrimNodeName(why.Text, string(node.Name))
@@ -158,7 +156,8 @@ func nodePaths(v *ctl.View, snap *model.Snapshot, svc ctl.Part, node *model.Node
 		return []Path{newPath(node.Name, "", reason.New(reason.NodeNotAlive, "has no speaker Pod"), "")}
 	}
 	var out []Path
-	plan := planNode(v, snap, node.Name, announce.Plan(snap, node.Name).BGP)
+	vips := v.Announce.Announcements(node.Name, v.Announce.BGPAdvertisementsOn(node.Name), services)
+	plan := planNode(resolvePeers(v, node.Name), node.Name, vips)
 	for i := range v.Snapshot.Peers {
 		if peer := v.Snapshot.Peers[i].Name; f.admits(string(node.Name), peer) {
 			out = append(out, peerPaths(v, svc, node, peer, &plan)...)
@@ -179,7 +178,7 @@ func peerPaths(v *ctl.View, svc ctl.Part, node *model.Node, peer string, plan *c
 		out = append(out, newPath(node.Name, session.Peer, why, fix))
 	}
 	if out == nil {
-		why := reason.New(reason.NodeNoPeer, "the BGPPeer does not select the node")
+		why := reason.Reason{Code: reason.NodeNoPeer, Text: "the BGPPeer does not select the node"}
 		return []Path{newPath(node.Name, peer, why, "Change the BGPPeer's nodeSelectors or the node's labels.")}
 	}
 	return out
@@ -189,7 +188,7 @@ func peerPaths(v *ctl.View, svc ctl.Part, node *model.Node, peer string, plan *c
 func explainSession(
 	v *ctl.View, svc ctl.Part, node *model.Node, desired *corebgp.Session, plan *corebgp.Desired,
 ) (why reason.Reason, fix string) {
-	routes := sessionRoutes(v, node.Name, desired, plan, svc.Key)
+	routes := sessionRoutes(desired, plan, Filter{Service: svc.Key})
 	forOtherPart := func(r Route) bool { return !slices.ContainsFunc(svc.Assigned, r.Prefix.Contains) }
 	routes = slices.DeleteFunc(routes, forOtherPart)
 	if len(routes) == 0 {
@@ -309,7 +308,7 @@ func whyNoRoute(
 			continue
 		}
 		covering++
-		if len(ad.Peers) > 0 && !slices.Contains(ad.Peers, peer) {
+		if !ad.SelectsPeer(peer) {
 			forOtherPeers = append(forOtherPeers, ad.Name)
 		}
 	}
@@ -337,46 +336,4 @@ func covers(v *ctl.View, ad *model.BGPAdvertisement, svc *model.Service) bool {
 		}
 	}
 	return false
-}
-
-// PrintExplanation writes an explanation in the given format. A table is followed by the distinct fixes,
-// and by what happens to established connections.
-func PrintExplanation(w io.Writer, e *Explanation, format render.Format) error {
-	if format.Encode != nil {
-		return format.Encode(w, e)
-	}
-	err := render.Table[Path]{
-		Titles: []string{"NODE", "PEER", "REASON", "WHY"},
-		Cells: func(p *Path, _ int) []string {
-			text := p.Text
-			if p.Address.IsValid() {
-				text = p.Address.String() + ": " + text
-			}
-			return []string{p.Node, p.Peer, string(p.Reason), text}
-		},
-	}.Print(w, format, e.Paths, nil)
-	if err != nil {
-		return err
-	}
-	var fixes []string
-	for _, p := range e.Paths {
-		if fix := fmt.Sprintf("%s: %s", p.Reason, p.Fix); p.Fix != "" && !slices.Contains(fixes, fix) {
-			fixes = append(fixes, fix)
-		}
-	}
-	var restarts []string
-	for _, node := range e.Restarting {
-		restarts = append(restarts, DescribeRestart(node)+".")
-	}
-	text := render.Section("Graceful restart", restarts)
-	text += render.Section("What to do", fixes)
-	if slices.ContainsFunc(e.Paths, func(p Path) bool { return p.Announced }) {
-		text += render.Section("Routers", []string{ctl.RouterPolicyHint})
-	}
-	if e.Connections != nil {
-		text += render.Section("Established connections", e.Connections.Notes)
-		text += render.Section("To preserve more connections", e.Connections.Remedies)
-	}
-	_, err = io.WriteString(w, text)
-	return err
 }

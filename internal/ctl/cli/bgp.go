@@ -4,6 +4,7 @@ package cli
 
 import (
 	"fmt"
+	"iter"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -78,21 +79,28 @@ func routesCommand(s *source) *cobra.Command {
 		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
 			f.Service = key
 			f.Namespace = s.namespaceFilter()
-			list, err := bgp.Routes(v, f)
+			routes, err := bgp.Routes(v, f)
 			if err != nil {
 				return err
 			}
-			if len(list) == 0 {
+			if isEmpty(routes) {
 				fmt.Fprintln(cmd.ErrOrStderr(),
 					"No routes found. To see why, run heraldctl bgp explain NAMESPACE/NAME.")
 			}
-			return bgp.PrintRoutes(cmd.OutOrStdout(), list, output)
+			return bgp.PrintRoutes(cmd.OutOrStdout(), routes, output)
 		}),
 	}
 	addBGPFlags(s, cmd, &f)
 	s.addAllNamespacesFlag(cmd)
 	addTableFlags(cmd, &output)
 	return cmd
+}
+
+func isEmpty[T any](items iter.Seq[T]) bool {
+	for range items {
+		return false
+	}
+	return true
 }
 
 const explainBGPLong = `Shows which routers were sent a Service's routes, why the others were not, and which
