@@ -90,11 +90,11 @@ func AwaitHealthy(ctx context.Context, out io.Writer, from client.Client, namesp
 		}
 		return "heraldctl status to report no problems", nil
 	})
-	fmt.Fprint(out, render.Section("Problems that do not stop this command", findingLines(others)))
+	fmt.Fprint(out, render.Section("Problems that do not stop this command", findingLines(others, render.Format{})))
 	if !errors.Is(err, poll.ErrTimeout) || readErr != nil || len(failures) == 0 {
 		return errors.Join(err, readErr)
 	}
-	fmt.Fprint(out, render.Section("Problems", findingLines(failures)))
+	fmt.Fprint(out, render.Section("Problems", findingLines(failures, render.Format{})))
 	fmt.Fprint(out, render.Section("What to do", fixes(failures)))
 	return ErrUnhealthy
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
@@ -22,8 +24,13 @@ func Print(w io.Writer, s *Status, format render.Format) error {
 	text := fmt.Sprintf("Herald in namespace %s: %s\n\n", s.Namespace, s.headline())
 	text += render.Aligned(s.summaryLines())
 	text += render.Section("Failover time", ctl.FailoverLines(s.Failover))
-	text += render.Section("Problems", findingLines(s.Problems))
-	text += render.Section("Warnings", findingLines(s.Warnings))
+	problems := findingLines(s.Problems, format)
+	warnings := findingLines(s.Warnings, format)
+	text += render.Section("Problems", problems)
+	text += render.Section("Warnings", warnings)
+	if len(problems) < len(s.Problems) || len(warnings) < len(s.Warnings) {
+		text += render.SummaryHint
+	}
 	if s.Services.Good < s.Services.Total {
 		text += "\nFor details, run: heraldctl explain service NAMESPACE/NAME\n"
 	}
@@ -96,10 +103,17 @@ func poolLines(pools []PoolFill) (lines []string) {
 	return lines
 }
 
-func findingLines(list []Finding) []string {
-	lines := make([]string, len(list))
-	for i, f := range list {
-		lines[i] = fmt.Sprintf("%s\t%s\t%s", f.About, render.OrDash(string(f.Reason)), f.Text)
+// findingLines returns a line for each finding. If many have the same kind and reason, they are summarized.
+func findingLines(list []Finding, format render.Format) (lines []string) {
+	type topic struct {
+		kind   string
+		reason reason.Code
+	}
+	describe := func(f Finding) (topic, string) { return topic{kind: f.Kind, reason: f.Reason}, f.Text }
+	for _, line := range render.Summarize(list, format, describe) {
+		first := line.Findings[0]
+		about := prose.Join([]string{first.About}, ", ", len(line.Findings))
+		lines = append(lines, fmt.Sprintf("%s\t%s\t%s", about, render.OrDash(string(first.Reason)), line.Text))
 	}
 	return lines
 }

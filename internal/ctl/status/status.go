@@ -387,7 +387,7 @@ func (s *Status) checkSessions(v *ctl.View) {
 // usesPeer reports whether a BGPAdvertisement uses a BGPPeer. The control-plane VIP does not count: it needs no
 // BGPPeer, and checkControlPlane reports a problem if it has no session with one of its routers.
 func usesPeer(v *ctl.View, peer string) bool {
-	uses := func(ad model.BGPAdvertisement) bool { return len(ad.Peers) == 0 || slices.Contains(ad.Peers, peer) }
+	uses := func(ad model.BGPAdvertisement) bool { return ad.SelectsPeer(peer) }
 	return slices.ContainsFunc(v.Snapshot.BGPAdvertisements, uses)
 }
 
