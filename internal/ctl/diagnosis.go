@@ -14,7 +14,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -82,7 +81,7 @@ func (v *View) Announced(id model.Part) bool {
 // It relies on the controller, which removes the restart time from the Service when that is over. A speaker that is
 // ready has finished restarting, so an upgrade does not succeed on routes that are about to expire.
 func (v *View) RestartingNode(id model.Part) model.NodeName {
-	last := snapshot.RecordOf(v.Objects[id.Service]).AnnouncerOf(id.IP)
+	last := v.recordedAnnouncer(id)
 	if last.RestartTime == 0 || v.Down(api.ComponentController, "") {
 		return ""
 	}

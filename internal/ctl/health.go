@@ -33,34 +33,6 @@ func (v *View) HarmfulFault(g *announce.Group, node model.NodeName) reason.Reaso
 	return fault.Reason
 }
 
-// CanServe reports whether a candidate of a VIP group has a ready, reachable speaker and no harmful fault, and is not
-// ruled out by its subnets. For example, if another candidate is in the VIP's subnet, a node outside that L2 segment is
-// ruled out.
-func (v *View) CanServe(g *announce.Group, node model.NodeName) bool {
-	alive := !v.Down(api.ComponentSpeaker, string(node)) && !v.Dead[node]
-	return alive && v.HarmfulFault(g, node).Code == "" && !v.inOtherNetwork(g, node)
-}
-
-// MostPreferred returns the candidates with the highest Score (the weight from preferredNodeSelectors) among those for
-// which admit returns true.
-func MostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []model.NodeName {
-	var out []model.NodeName
-	best := 0
-	for _, c := range g.Candidates {
-		if !admit(c) {
-			continue
-		}
-		switch {
-		case len(out) == 0 || c.Score > best:
-			best = c.Score
-			out = []model.NodeName{c.Node}
-		case c.Score == best:
-			out = append(out, c.Node)
-		}
-	}
-	return out
-}
-
 // NoSpeakerReady reports whether the speaker is known to be down on every L2 candidate for the IPs that id identifies.
 // It returns false if they have no VIP group.
 func (v *View) NoSpeakerReady(id model.Part) bool {

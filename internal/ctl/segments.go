@@ -9,23 +9,22 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // inOtherNetwork reports whether the speakers rule out a candidate of a VIP group because of its subnets: another
 // candidate is in the subnet of a VIP, and this one is not on that L2 segment. It applies the rule for subnets in
-// docs/development/protocol.md to what the speakers report. A group is a set of VIPs with one owner, and its candidates
-// are the nodes that may own it.
-func (v *View) inOtherNetwork(g *announce.Group, node model.NodeName) bool {
+// docs/development/protocol.md to what the speakers report. segments has the result of segmentOf for each VIP.
+func (v *View) inOtherNetwork(g *announce.Group, segments [][]string, node model.NodeName) bool {
 	state := v.States[string(node)]
 	if state == nil || state.Interfaces == nil {
 		return false // nothing is known about its interfaces
 	}
-	for i, vip := range g.Addresses {
+	for i, segment := range segments {
 		// The rule does not apply if an L2Advertisement names the interfaces.
 		if candidate, _ := g.CandidateFor(i, node); candidate.Interfaces != nil {
 			continue
 		}
-		segment := v.segmentOf(g, vip)
 		onSegment := slices.ContainsFunc(state.Subnets, func(s string) bool { return slices.Contains(segment, s) })
 		if len(segment) > 0 && !onSegment {
 			return true
@@ -35,23 +34,21 @@ func (v *View) inOtherNetwork(g *announce.Group, node model.NodeName) bool {
 }
 
 // segmentOf returns the subnets that are known to be on the L2 segment of a group's VIP. It returns none if no
-// candidate is in the VIP's subnet.
+// candidate is in the VIP's subnet. The caller must hold v.servers.mu.
 func (v *View) segmentOf(g *announce.Group, vip netip.Addr) []string {
-	cached, _ := v.segments.Load(vip)
-	segment, found := cached.([]string)
-	if found {
-		return segment
-	}
 	inSubnet := func(c announce.Candidate) bool { return AnyContains(v.SpeakerState(string(c.Node)).Subnets, vip) }
-	if slices.ContainsFunc(g.Candidates, inSubnet) {
+	if !slices.ContainsFunc(g.Candidates, inSubnet) {
+		return nil
+	}
+	subnet := v.servers.narrowestSubnet(vip)
+	if _, cached := v.servers.segments[subnet]; !cached {
+		var segment []string
 		for _, state := range v.States {
 			segment = append(segment, subnetsBeside(state, vip)...)
 		}
+		v.servers.segments[subnet] = sorted.Set(segment)
 	}
-	slices.Sort(segment)
-	segment = slices.Clone(slices.Compact(segment)) // the clone frees the duplicates
-	v.segments.Store(vip, segment)
-	return segment
+	return v.servers.segments[subnet]
 }
 
 // subnetsBeside returns the subnets of the VIP's family that a node has on the same interface as the VIP's subnet. For

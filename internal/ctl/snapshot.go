@@ -43,48 +43,6 @@ func SpeakerStates(c *cluster.State) []*v1beta1.ConfigurationState {
 	})
 }
 
-// Owner is a node that reports that it answers ARP and NDP for a Service.
-type Owner struct {
-	Node       string
-	Interfaces []string // sorted
-}
-
-// ReportedOwners returns the owners of each part, sorted by node. A part is the IPs of a Service that are announced
-// together, usually all of them. While it moves to another node, it may have two owners.
-func ReportedOwners(c *cluster.State) map[model.Part][]Owner {
-	byNode := func(a, b Owner) int { return cmp.Compare(a.Node, b.Node) }
-	out := map[model.Part][]Owner{}
-	for _, s := range c.L2Statuses {
-		o := Owner{Node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
-		if !claimsOwnership(c, s) || o.Node == "" {
-			continue
-		}
-		for _, i := range s.Status.Interfaces {
-			o.Interfaces = append(o.Interfaces, i.Name)
-		}
-		slices.Sort(o.Interfaces)
-		key := partOf(s)
-		if at, found := slices.BinarySearchFunc(out[key], o, byNode); !found {
-			out[key] = slices.Insert(out[key], at, o)
-		}
-	}
-	return out
-}
-
-// claimsOwnership reports whether a ServiceL2Status is Herald's, and its node answers for the Service. A status with
-// a reason and no interfaces only says why the node cannot.
-func claimsOwnership(c *cluster.State, s *v1beta1.ServiceL2Status) bool {
-	return s.Namespace == c.Namespace && (s.Status.Reason == "" || len(s.Status.Interfaces) > 0)
-}
-
-// partOf returns the part that a ServiceL2Status is about.
-func partOf(s *v1beta1.ServiceL2Status) model.Part {
-	id := snapshot.ReportedPart(s)
-	id.Service.Namespace = cmp.Or(id.Service.Namespace, s.Labels[api.LabelServiceNamespace])
-	id.Service.Name = cmp.Or(id.Service.Name, s.Labels[api.LabelServiceName])
-	return id
-}
-
 // Condition returns the Service's condition of that type, or nil.
 func Condition(s *corev1.Service, conditionType string) *metav1.Condition {
 	return meta.FindStatusCondition(s.Status.Conditions, conditionType)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -44,21 +43,18 @@ type View struct {
 	Proxies map[model.NodeName]model.NodeName
 	// Faults maps each node that fails a health check to that failure.
 	Faults map[model.NodeName]announce.Fault
-	// silentOwners maps a part to an owner that does not report it: either its speaker is down and a proxy answers on
-	// its behalf, or its kernel answers for its own IP.
-	silentOwners map[model.Part]model.NodeName
-	// outcomes returns what the controller derives from the reports. Few commands need it.
-	outcomes func() *announce.Outcomes
-	// segments caches the results of segmentOf, by VIP. The web UI reads a View concurrently.
-	segments sync.Map
+	// outcomes is what the controller derives from the reports.
+	outcomes *announce.Outcomes
+	// servers caches the results of Servers.
+	servers *serverCache
 
 	// Indexes of the cluster's objects.
-	Objects        map[model.ServiceKey]*corev1.Service
-	reportedOwners map[model.Part][]Owner
-	Sessions       map[SessionID]*v1alpha1.BGPSession
-	Gateways       map[model.NodeName][]string                  // the names of the sessions with default gateways
-	States         map[string]*v1beta1.ConfigurationStateStatus // by node
-	ready          map[placement]bool                           // where there are Pods, and whether one is ready
+	Objects  map[model.ServiceKey]*corev1.Service
+	services map[model.ServiceKey]*model.Service
+	Sessions map[SessionID]*v1alpha1.BGPSession
+	Gateways map[model.NodeName][]string                  // the names of the sessions with default gateways
+	States   map[string]*v1beta1.ConfigurationStateStatus // by node
+	ready    map[placement]bool                           // where there are Pods, and whether one is ready
 }
 
 // SessionID identifies a BGP session. Peer is the name of the BGPPeer, or PEER/GATEWAY for a default gateway.
@@ -69,17 +65,17 @@ type placement struct{ component, node string }
 
 // NewView runs the planners on a cluster. The cluster must not change afterwards.
 func NewView(c *cluster.State) *View {
-	v := &View{Cluster: c, reportedOwners: ReportedOwners(c)}
+	v := &View{Cluster: c}
 	v.buildIndexes()
 	v.Snapshot, v.Problems = buildSnapshot(c)
 	v.IPAM = dynamic.Plan(v.Snapshot).Result
 	v.Announce = announce.Plan(&v.Snapshot, "")
+	v.services = make(map[model.ServiceKey]*model.Service, len(v.Snapshot.Services))
+	for i := range v.Snapshot.Services {
+		v.services[v.Snapshot.Services[i].Key] = &v.Snapshot.Services[i]
+	}
 	v.addReports(snapshot.Reports(c.Objects))
-	v.outcomes = sync.OnceValue(func() *announce.Outcomes {
-		reports := snapshot.Reports(c.Objects)
-		reports.Forget(v.Dead)
-		return v.Announce.Outcomes(&reports)
-	})
+	v.servers = newServerCache(v.States)
 	return v
 }
 
@@ -125,31 +121,32 @@ func (v *View) AwaitsBGP(p cluster.ComponentPod) bool {
 	})
 }
 
-// addReports combines the announcement plan with what the speakers report.
+// addReports combines the announcement plan with what the speakers report, as the controller does.
 func (v *View) addReports(reports announce.Reports) {
-	v.Speakers = reports.Speakers
+	v.Speakers = maps.Clone(reports.Speakers)
 	v.Dead = reports.Dead()
 	v.Faults = v.currentFaults(&reports)
-	live := announce.Reports{Speakers: maps.Clone(reports.Speakers), NodesUp: maps.Clone(reports.NodesUp)}
-	live.Forget(v.Dead)
-	v.Proxies = live.Proxies()
+	if len(reports.Speakers) == 0 {
+		v.assumeSpeakers(&reports)
+	}
+	reports.Forget(v.Dead)
+	// The controller does not watch the speakers' Pods, so it takes longer to notice that these sessions have ended.
+	maps.DeleteFunc(reports.Sessions, func(node model.NodeName, _ announce.Sessions) bool {
+		return v.Down(api.ComponentSpeaker, string(node))
+	})
+	v.Proxies = reports.Proxies()
+	v.outcomes = v.Announce.Outcomes(&reports)
+	v.BGPPaths = v.outcomes.AllPaths()
+}
 
-	v.silentOwners = map[model.Part]model.NodeName{}
-	for i := range v.Snapshot.Services {
-		for _, p := range v.Parts(v.Snapshot.Services[i].Key) {
-			// An empty verdict means that some node may still announce the part.
-			if v.Proxies[p.Owner] != "" && v.Announce.Verdict(announce.ProtocolL2, p.ID).Code == "" {
-				v.silentOwners[p.ID] = p.Owner
-			} else if host := v.Announce.KernelOwner(p.ID, &live); host != "" {
-				v.silentOwners[p.ID] = host
-			}
+// assumeSpeakers adds a speaker for each node that may have one. It is for users who may not list ConfigurationStates,
+// without which no other report would count.
+func (v *View) assumeSpeakers(reports *announce.Reports) {
+	for i := range v.Snapshot.Nodes {
+		if node := v.Snapshot.Nodes[i].Name; !v.Down(api.ComponentSpeaker, string(node)) {
+			reports.Speakers[node] = &announce.Speaker{Node: node}
 		}
 	}
-
-	maps.DeleteFunc(reports.Sessions, func(node model.NodeName, _ announce.Sessions) bool {
-		return v.WhyStale(node) != ""
-	})
-	v.BGPPaths = v.Announce.Paths(&reports)
 }
 
 // Down reports whether it is known that no Pod of the component is ready on the node or, if node is empty, on any node.
@@ -189,18 +186,23 @@ func (v *View) StatusLimit() (limit int32, exceeded bool) {
 	return 0, false
 }
 
-// Owners returns the nodes that answer ARP and NDP for a part, in a slice that the caller may modify. Dead nodes are
-// omitted as long as a live owner exists: just after a failover, both the dead owner and its successor have a report.
-func (v *View) Owners(id model.Part) []Owner {
-	all := v.reportedOwners[id]
-	if node := v.silentOwners[id]; len(all) == 0 && node != "" {
-		return []Owner{{Node: string(node)}}
+// Owner is a node that answers ARP and NDP for a Service.
+type Owner struct {
+	Node       string
+	Interfaces []string // sorted
+}
+
+// Owners returns the nodes that answer ARP and NDP for a part, sorted by name. Usually there is at most one.
+func (v *View) Owners(id model.Part) (owners []Owner) {
+	for _, report := range v.outcomes.Owners(id, v.recordedAnnouncer(id)) {
+		owners = append(owners, Owner{Node: string(report.Node), Interfaces: report.Interfaces})
 	}
-	alive := slices.DeleteFunc(slices.Clone(all), func(o Owner) bool { return v.Dead[model.NodeName(o.Node)] })
-	if len(alive) == 0 {
-		return slices.Clone(all)
-	}
-	return alive
+	return owners
+}
+
+// recordedAnnouncer returns who announces a part according to the status of its Service.
+func (v *View) recordedAnnouncer(id model.Part) announce.Announcer {
+	return snapshot.RecordOf(v.Objects[id.Service]).AnnouncerOf(id.IP)
 }
 
 // GroupOwners returns the nodes that answer for any part of a VIP group, and the interfaces that they use, both sorted.
@@ -216,11 +218,8 @@ func (v *View) GroupOwners(g *announce.Group) (nodes, interfaces []string) {
 
 // Service returns the Service with that key, if Herald serves it.
 func (v *View) Service(key model.ServiceKey) (*model.Service, bool) {
-	i := slices.IndexFunc(v.Snapshot.Services, func(s model.Service) bool { return s.Key == key })
-	if i < 0 {
-		return nil, false
-	}
-	return &v.Snapshot.Services[i], true
+	svc, ok := v.services[key]
+	return svc, ok
 }
 
 // Part is a Service restricted to a set of IPs that are announced together. Most Services have a single part. A Service
@@ -244,12 +243,11 @@ func (v *View) Parts(key model.ServiceKey) []Part {
 // Reason. The condition covers the whole Service, so if that has several parts, the speakers' reports determine which
 // ones are affected.
 func (v *View) AnnouncementFailure(id model.Part) reason.Reason {
-	obj := v.Objects[id.Service]
-	failure := failureOf(Condition(obj, api.ConditionAnnounced))
+	failure := failureOf(Condition(v.Objects[id.Service], api.ConditionAnnounced))
 	if failure.Code == "" || !id.IP.IsValid() {
 		return failure
 	}
-	why := v.outcomes().Outcome(id, snapshot.RecordOf(obj).AnnouncerOf(id.IP)).Reason
+	why := v.outcomes.Outcome(id, v.recordedAnnouncer(id)).Reason
 	if why.Good() {
 		return reason.Reason{}
 	}

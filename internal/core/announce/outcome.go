@@ -181,7 +181,7 @@ func CombineOutcomes(parts []model.Part, outcomes []Outcome) Outcome {
 func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
 	owners := r.reports.current(id)
 	last := previous.LastOwner
-	answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Suppressed })
+	answering := r.reports.Answering(id)
 	switch {
 	case len(answering) > 1: // first, because each of them may report the others as a conflict
 		return r.answeredBySeveral(id, answering)
@@ -216,6 +216,24 @@ func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
 	}
 	return out
 }
+
+// Owners returns the nodes that answer ARP and NDP for a part, sorted by name. An owner whose speaker is down, or whose
+// kernel answers for its own IP, has a Report with only its name. previous is as for Outcome.
+func (r *Outcomes) Owners(id model.Part, previous Announcer) []Report {
+	if answering := r.reports.Answering(id); len(answering) > 0 {
+		return answering
+	}
+	if _, hasGroup := r.Group(id); !hasGroup {
+		return nil
+	}
+	if node := r.Outcome(id, previous).Announcer.nodeFor(ProtocolL2); node != "" {
+		return []Report{{Node: node}}
+	}
+	return nil
+}
+
+// AllPaths returns the result of Paths for the reports.
+func (r *Outcomes) AllPaths() map[model.Part][]Path { return r.paths }
 
 // answeredBySeveral is the Outcome of a Service for which more than one node answers ARP and NDP.
 func (r *Outcomes) answeredBySeveral(id model.Part, owners []Report) Outcome {

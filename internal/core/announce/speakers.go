@@ -117,6 +117,8 @@ type Report struct {
 	Node model.NodeName
 	// At is when the speaker first made the report.
 	At time.Time
+	// Interfaces are those on which the node answers, sorted.
+	Interfaces []string
 	// Problem is why the node does not announce the Service although it should, or what is wrong although it does. It
 	// is the zero Reason if all is well.
 	Problem reason.Reason
@@ -241,6 +243,11 @@ func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 	for key, reports := range r.Services {
 		r.Services[key] = slices.DeleteFunc(reports, func(report Report) bool { return r.Speakers[report.Node] == nil })
 	}
+}
+
+// Answering returns the current reports of the nodes that answer ARP and NDP for a part, sorted by node.
+func (r *Reports) Answering(id model.Part) []Report {
+	return slices.DeleteFunc(r.current(id), func(report Report) bool { return report.Suppressed })
 }
 
 // current returns the L2 reports about a part, without the stale ones. A report is stale if there is a newer one from

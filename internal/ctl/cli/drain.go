@@ -26,9 +26,6 @@ It refuses to drain unless connection handoff (speaker.netAdmin) works.
 The node stays drained until --undo, even after Ctrl-C or a reboot. Requires permission to patch Nodes,
 to set the heraldlb.io/drain annotation.`
 
-// withdrawalTimeout limits the wait until a drained node has given up its VIPs and routes.
-const withdrawalTimeout = time.Minute
-
 func drainCommand(s *source) *cobra.Command {
 	var wait, undo, dryRun bool
 	cmd := &cobra.Command{
@@ -103,8 +100,7 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Node %s stays drained until you run: heraldctl drain %[1]s --undo\n", node)
-	deadline := time.Now().Add(withdrawalTimeout)
-	withdrawn := false // never reset: a restarted speaker may briefly report that it is not drained
+	var watchdog drain.Watchdog
 	printed := ""
 	for {
 		c, err := cluster.Read(cmd.Context(), api, s.readOptions(cmd, model.ServiceKey{}))
@@ -122,10 +118,9 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 		if progress.Done {
 			return nil
 		}
-		withdrawn = withdrawn || progress.Withdrawn
-		if !withdrawn && time.Now().After(deadline) {
-			return fmt.Errorf("node %q has not released its VIPs and routes after %s: "+
-				"check heraldctl status and the speaker's log", node, withdrawalTimeout)
+		if watchdog.Stalled(progress, time.Now()) {
+			return fmt.Errorf("node %q has not released its VIPs and routes, and has made no progress for %s: "+
+				"check heraldctl status and the speaker's log", node, drain.StallTimeout)
 		}
 		if !sleep.For(cmd.Context(), pollInterval) {
 			return fmt.Errorf("stopped waiting: node %q stays drained", node)

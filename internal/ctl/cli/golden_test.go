@@ -23,6 +23,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/charts"
+	"github.com/heraldlb/herald/internal/ctl/drain"
 	"github.com/heraldlb/herald/internal/program"
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
@@ -33,7 +34,7 @@ var update = flag.Bool("update", false, "rewrite the expected output in testdata
 var startTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // interruptAfter is when a command that is still waiting gets a Ctrl-C, on the fake clock.
-const interruptAfter = withdrawalTimeout + 5*time.Second
+const interruptAfter = drain.StallTimeout + 5*time.Second
 
 // TestGolden runs the command lines in testdata/*.txtar against a fake API server. A file starts with a description,
 // followed by these sections:

@@ -3,10 +3,8 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
-	"time"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -106,24 +104,17 @@ func runMove(cmd *cobra.Command, s *source, v *ctl.View, key model.ServiceKey, i
 		return nil
 	}
 	printWarning(cmd, l2.MoveWarning(v, moves...))
-	for _, m := range moves {
-		if err := applyMove(cmd, api, v.Cluster.Namespace, m); err != nil {
-			return err
-		}
-	}
-	return nil
+	return applyMoves(cmd, api, v.Cluster.Namespace, moves)
 }
 
-// applyMove applies a move, and prints a line when it has completed. The namespace is Herald's.
-func applyMove(cmd *cobra.Command, api client.Client, namespace string, m l2.Move) error {
-	if err := l2.ApplyMove(cmd.Context(), api, namespace, m, time.Now()); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s moved from node %s to node %s.\n", m.Subject(), m.From, m.To)
-	return err
+// applyMoves applies moves, and prints a line for each that completes. The namespace is Herald's.
+func applyMoves(cmd *cobra.Command, api client.Client, namespace string, moves []l2.Move) error {
+	return l2.ApplyMoves(cmd.Context(), api, namespace, moves, func(m l2.Move) {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s moved from node %s to node %s.\n", m.Subject(), m.From, m.To)
+	})
 }
 
-const balanceLong = `Moves VIPs one at a time until they are spread evenly, continuing if a move fails. If a Service
+const balanceLong = `Moves VIPs in batches until they are spread evenly, continuing if a move fails. If a Service
 has several IPs of one family, it first spreads these across the nodes.`
 
 func balanceCommand(s *source) *cobra.Command {
@@ -152,18 +143,11 @@ func runBalance(cmd *cobra.Command, s *source, v *ctl.View, dryRun bool) error {
 	if len(moves) == 0 {
 		fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the addresses are balanced.")
 	}
-	var errs []error
-	for _, m := range moves {
-		if dryRun {
-			fmt.Fprintf(cmd.OutOrStdout(), "%s would move from node %s to node %s.\n", m.Subject(), m.From, m.To)
-			continue
-		}
-		if err := applyMove(cmd, api, v.Cluster.Namespace, m); err != nil {
-			errs = append(errs, err)
-			if cmd.Context().Err() != nil {
-				break
-			}
-		}
+	if !dryRun {
+		return applyMoves(cmd, api, v.Cluster.Namespace, moves)
 	}
-	return errors.Join(errs...)
+	for _, m := range moves {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s would move from node %s to node %s.\n", m.Subject(), m.From, m.To)
+	}
+	return nil
 }

@@ -85,18 +85,6 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, err
 	return c, nil
 }
 
-// ReadL2Statuses returns a State with only the ServiceL2Statuses of one Service. The namespace is Herald's.
-func ReadL2Statuses(ctx context.Context, from client.Client, namespace string, key model.ServiceKey) (*State, error) {
-	ofService := client.MatchingLabels{api.LabelServiceName: key.Name, api.LabelServiceNamespace: key.Namespace}
-	statuses := &v1beta1.ServiceL2StatusList{}
-	r := &reader{ctx: ctx, from: from, state: &State{Namespace: namespace}}
-	r.store(statuses, from.List(ctx, statuses, client.InNamespace(namespace), ofService))
-	if r.err != nil {
-		return nil, r.err
-	}
-	return r.state, nil
-}
-
 // reader fills a State. After the first error it sends no more requests.
 type reader struct {
 	ctx     context.Context // a reader lives for one call of Read

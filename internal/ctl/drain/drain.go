@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -83,9 +84,9 @@ func (d Drain) Check(wait bool) error {
 		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
 	}
 	for _, s := range switchovers {
-		if s.whyBreaks != "" {
+		if why := s.whyBreaks(); why != "" {
 			return fmt.Errorf("the connections of Service %s would break: %s. To drain anyway, omit --wait",
-				s.service, s.whyBreaks)
+				s.service, why)
 		}
 	}
 	return nil
@@ -96,8 +97,8 @@ type switchover struct {
 	service model.ServiceKey
 	// orphaned means that no other node can announce it with that protocol.
 	orphaned bool
-	// whyBreaks says why its established TCP connections would break. It is empty if they would be handed off.
-	whyBreaks string
+	// whyBreaks says why its established TCP connections would break. It returns "" if they would be handed off.
+	whyBreaks func() string
 }
 
 // checkSuccessors returns an error that names the Services that only the node can announce, if there are any.
@@ -120,25 +121,49 @@ func checkSuccessors(node model.NodeName, switchovers []switchover) error {
 		node, render.Enumerate(orphans, maxNamedServices), orphans[0], api.AnnotationDrain)
 }
 
-// l2Switchovers returns a switchover for each Service of each VIP group (IPs that move together) that the node
-// owns. It omits groups that have only the node's own IPs.
-func (d Drain) l2Switchovers() (out []switchover) {
+// ownedGroups returns the VIP groups (IPs that move together) that the node owns. It omits groups that have only the
+// node's own IPs.
+func (d Drain) ownedGroups() (groups []*announce.Group) {
 	for i := range d.view.Announce.Groups {
 		g := &d.view.Announce.Groups[i]
-		owners, _ := d.view.GroupOwners(g)
-		if !slices.Contains(owners, string(d.node)) || !d.needsSuccessor(g.Addresses) {
-			continue
+		if owners, _ := d.view.GroupOwners(g); slices.Contains(owners, string(d.node)) && d.needsSuccessor(g.Addresses) {
+			groups = append(groups, g)
 		}
-		// The speakers choose one of these, so each of them must be able to forward the connections.
-		successors := ctl.MostPreferred(g, func(c announce.Candidate) bool { return d.canTakeOver(g, c) })
-		whyBreaks := ctl.FirstReason(successors, d.view.WhyNodeCannotHandOff)
+	}
+	return groups
+}
+
+// l2Switchovers returns a switchover for each Service of the groups that the node owns.
+func (d Drain) l2Switchovers() (out []switchover) {
+	successions := map[*ctl.Servers]succession{}
+	for _, g := range d.ownedGroups() {
+		servers := d.view.Servers(g)
+		next, cached := successions[servers]
+		if !cached {
+			next = d.successionOf(g, servers)
+			successions[servers] = next
+		}
 		for _, key := range g.Services {
 			svc, _ := d.view.Service(key)
-			orphaned := len(successors) == 0 || d.cutsOff(svc, successors)
-			out = append(out, switchover{service: key, orphaned: orphaned, whyBreaks: whyBreaks})
+			orphaned := len(next.nodes) == 0 || d.cutsOff(svc, next.nodes)
+			out = append(out, switchover{service: key, orphaned: orphaned, whyBreaks: next.whyBreaks})
 		}
 	}
 	return out
+}
+
+// succession describes the nodes that may take over a VIP group. It is the same for all groups with the same Servers.
+type succession struct {
+	nodes     []model.NodeName
+	whyBreaks func() string
+}
+
+func (d Drain) successionOf(g *announce.Group, servers *ctl.Servers) succession {
+	unfit := func(c announce.Candidate) bool { return c.Node == d.node || !d.hasInterface(g, c.Node) }
+	nodes := ctl.MostPreferred(slices.DeleteFunc(slices.Clone(servers.Candidates), unfit))
+	// The speakers choose one of these, so each of them must be able to forward the connections.
+	whyBreaks := sync.OnceValue(func() string { return ctl.FirstReason(nodes, d.view.WhyNodeCannotHandOff) })
+	return succession{nodes: nodes, whyBreaks: whyBreaks}
 }
 
 // cutsOff reports whether a Service that the node serves would lose its traffic to a successor without its Pods. That
@@ -148,17 +173,10 @@ func (d Drain) cutsOff(svc *model.Service, successors []model.NodeName) bool {
 	return svc.Local && !lacksPods(d.node) && slices.ContainsFunc(successors, lacksPods)
 }
 
-// canTakeOver reports whether the VIPs of a group would stay reachable if they moved to a candidate. That takes another
-// node with a ready speaker, no harmful fault, and a suitable subnet and interface.
-func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
-	if c.Node == d.node || !d.view.CanServe(g, c.Node) {
-		return false
-	}
-	speaker := d.view.Speakers[c.Node]
-	if speaker == nil {
-		return true // nothing is known about its interfaces
-	}
-	return g.IdleReason(c.Node, speaker).Code != reason.NodeNoInterface
+// hasInterface reports whether a node may have an interface on which it can answer for the VIPs of a group.
+func (d Drain) hasInterface(g *announce.Group, node model.NodeName) bool {
+	speaker := d.view.Speakers[node]
+	return speaker == nil || g.IdleReason(node, speaker).Code != reason.NodeNoInterface
 }
 
 // bgpSwitchovers returns a switchover for each part of a Service that the node announces with BGP. A part is the whole
@@ -171,19 +189,30 @@ func (d Drain) bgpSwitchovers() (out []switchover) {
 			if own == nil || !own.Announces() || !d.needsSuccessor(p.Assigned) {
 				continue
 			}
-			s := switchover{service: p.Key, orphaned: isOnlyPath(own, paths) || d.isRoutedElsewhere(p.Service)}
-			if ctl.HasTCPPort(p.Service) {
-				s.whyBreaks = d.view.WhyECMPGroupCannotHandOff(ctl.Announcers(paths))
-			}
-			out = append(out, s)
+			out = append(out, switchover{
+				service:   p.Key,
+				orphaned:  isOnlyPath(own, paths) || d.isRoutedElsewhere(p.Service),
+				whyBreaks: func() string { return d.whyRoutedConnectionsBreak(p.Service, paths) },
+			})
 		}
 	}
 	return out
 }
 
+// whyRoutedConnectionsBreak is switchover.whyBreaks for a Service with the given BGP paths.
+func (d Drain) whyRoutedConnectionsBreak(svc *model.Service, paths []announce.Path) string {
+	if !ctl.HasTCPPort(svc) {
+		return ""
+	}
+	return d.view.WhyECMPGroupCannotHandOff(ctl.Announcers(paths))
+}
+
 // isRoutedElsewhere reports whether routers would send the traffic for a shared IP to a node without a Service's Pods,
 // only because the node is drained.
 func (d Drain) isRoutedElsewhere(svc *model.Service) bool {
+	if !svc.Local {
+		return false
+	}
 	anyNode := func(model.NodeName) bool { return true }
 	otherNode := func(node model.NodeName) bool { return node != d.node }
 	return slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool {
@@ -205,53 +234,6 @@ func isOnlyPath(own *announce.Path, paths []announce.Path) bool {
 	return false
 }
 
-// Progress is the state of a node that is being drained.
-type Progress struct {
-	// Withdrawn means that the node has given up its VIPs and routes.
-	Withdrawn bool
-	// Done means that there is nothing more to wait for.
-	Done bool
-	// Text describes the state in a sentence.
-	Text string
-}
-
-// Progress returns the state of the node after SetDrained. With wait, the drain is done only when the node has no
-// connections left. It returns an error if the node is no longer drained, or if wait is set and connection handoff does
-// not work on the node.
-func (d Drain) Progress(wait bool) (Progress, error) {
-	node := string(d.node)
-	if !d.started() {
-		return Progress{}, fmt.Errorf("node %q was deleted, or its %s annotation was removed",
-			node, api.AnnotationDrain)
-	}
-	if wait {
-		if err := checkCountsConnections(d.view, node); err != nil {
-			return Progress{}, err
-		}
-	}
-	state := d.view.States[node]
-	if state == nil || d.view.Dead[d.node] {
-		text := fmt.Sprintf("No speaker is reporting from node %s. "+
-			"Any BGP peers keep its routes until their timers expire.", node)
-		return Progress{Done: true, Text: text}, nil
-	}
-	// Until the report has Drained set, it may predate the annotation, so Rules.Idle cannot be trusted.
-	if !state.Drained || len(d.l2Switchovers()) > 0 {
-		return Progress{Text: fmt.Sprintf("Node %s is releasing its VIPs and routes.", node)}, nil
-	}
-	p := Progress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
-	switch {
-	case state.Rules == nil, d.view.WhyDataPlanePreventsHandoff(d.node) != "":
-		// Its connections are not known.
-	case state.Rules.Idle:
-		p.Done = true
-		p.Text = fmt.Sprintf("Node %s announces nothing and has no connections left.", node)
-	case state.Rules.Connections > 0:
-		p.Text += fmt.Sprintf(" Remaining connections: %d.", state.Rules.Connections)
-	}
-	return p, nil
-}
-
 // Warnings returns the caveats of the drain: IPs that cannot move, and connections that will be reset.
 func (d Drain) Warnings() (warnings []string) {
 	if users := d.usersOfOwnIPs(); len(users) > 0 {
@@ -259,7 +241,7 @@ func (d Drain) Warnings() (warnings []string) {
 			"Remove that IP from DNS before you shut the node down"
 		warnings = append(warnings, fmt.Sprintf(format, d.node, render.Enumerate(users, maxNamedServices)))
 	}
-	movesTraffic := len(d.l2Switchovers()) > 0 || len(d.bgpSwitchovers()) > 0
+	movesTraffic := len(d.ownedGroups()) > 0 || len(d.bgpSwitchovers()) > 0
 	if warning := d.view.ResetWarning(string(d.node)); movesTraffic && warning != "" {
 		warnings = append(warnings, warning)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -57,5 +58,29 @@ func TestDrainCanceledByUndo(t *testing.T) {
 	_, err := drain.New(v, "node1").Progress(false)
 	if err == nil || !strings.Contains(err.Error(), "heraldlb.io/drain annotation was removed") {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestWatchdog(t *testing.T) {
+	t.Parallel()
+	const interval = 25 * time.Second
+	for name, tc := range map[string]struct {
+		polls []drain.Progress
+		want  bool
+	}{
+		"slow, but falling": {polls: []drain.Progress{{Remaining: 4}, {Remaining: 3}, {Remaining: 3}, {Remaining: 2}, {}}},
+		"stuck":             {polls: []drain.Progress{{Remaining: 4}, {Remaining: 4}, {Remaining: 4}, {Remaining: 4}}, want: true},
+		"flapping":          {polls: []drain.Progress{{Remaining: 3}, {Remaining: 4}, {Remaining: 3}, {Remaining: 4}}, want: true},
+		"never confirmed":   {polls: []drain.Progress{{}, {}, {}, {}}, want: true},
+		"speaker restarts":  {polls: []drain.Progress{{Withdrawn: true}, {}, {}, {}}},
+	} {
+		var watchdog drain.Watchdog
+		stalled := false
+		for i, p := range tc.polls {
+			stalled = stalled || watchdog.Stalled(p, ctltest.Now().Add(time.Duration(i)*interval))
+		}
+		if stalled != tc.want {
+			t.Errorf("%s: stalled = %t, want %t", name, stalled, tc.want)
+		}
 	}
 }

@@ -3,25 +3,16 @@
 package l2
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
-
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/balance"
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
@@ -39,6 +30,9 @@ type Move struct {
 
 // part identifies the IPs that move: m.IP or, if that is zero, all of the Service's.
 func (m Move) part() model.Part { return model.Part{Service: m.Service, IP: m.IP} }
+
+// services returns the Services that request the move.
+func (m Move) services() []model.ServiceKey { return append([]model.ServiceKey{m.Service}, m.With...) }
 
 // Subject names what moves, for a sentence: a Service, or one of its IPs.
 func (m Move) Subject() string { return describePart(m.part()) }
@@ -145,104 +139,6 @@ func checkMoveTarget(v *ctl.View, id model.Part, g *announce.Group, from, to str
 	return nil
 }
 
-const (
-	// movePollInterval is the time between two checks whether a move has completed.
-	movePollInterval = 100 * time.Millisecond
-	// moveTimeout limits the wait for a move, and separately the removal of its annotations.
-	moveTimeout = 15 * time.Second
-)
-
-// ApplyMove requests a move from the speakers with an annotation, waits until only the new owner reports the Service,
-// and removes the annotation. The namespace is Herald's. It returns an error if the move takes longer than moveTimeout.
-func ApplyMove(ctx context.Context, c client.Client, namespace string, m Move, now time.Time) error {
-	annotated, err := requestMove(ctx, c, m, now)
-	if err == nil {
-		err = waitForMove(ctx, c, namespace, m)
-	}
-	// Clean up after an interrupt too, although the speakers ignore an old annotation.
-	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout)
-	defer cancel()
-	for _, key := range annotated {
-		removeErr := setMoveAnnotation(cleanup, c, key, nil)
-		if err == nil && removeErr != nil && !apierrors.IsNotFound(removeErr) {
-			err = fmt.Errorf("remove the %s annotation from Service %s: %w", api.AnnotationL2MoveTo, key, removeErr)
-		}
-	}
-	return err
-}
-
-// requestMove annotates the Services of a move. Even if it fails, it returns those that it may have annotated, so that
-// the caller can clean up: a patch can take effect although its response is lost.
-func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([]model.ServiceKey, error) {
-	var annotated []model.ServiceKey
-	request := m.To + " " + now.UTC().Format(time.RFC3339)
-	if m.IP.IsValid() {
-		request += " " + m.IP.String()
-	}
-	for _, key := range append([]model.ServiceKey{m.Service}, m.With...) {
-		annotated = append(annotated, key)
-		err := setMoveAnnotation(ctx, c, key, &request)
-		if apierrors.IsForbidden(err) {
-			err = fmt.Errorf("%w (requires permission to patch Services)", err)
-		}
-		if err != nil {
-			return annotated, fmt.Errorf("move Service %s: %w", key, err)
-		}
-	}
-	return annotated, nil
-}
-
-// setMoveAnnotation sets the annotation that requests a move or, if value is nil, removes it.
-func setMoveAnnotation(ctx context.Context, c client.Client, key model.ServiceKey, value *string) error {
-	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
-	return cluster.SetAnnotation(ctx, c, svc, api.AnnotationL2MoveTo, value)
-}
-
-// waitForMove waits until the target of a move is the only node that reports the Service.
-func waitForMove(ctx context.Context, c client.Client, namespace string, m Move) error {
-	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
-	defer cancel()
-	tick := time.NewTicker(movePollInterval)
-	defer tick.Stop()
-	var lastSeen []string
-	for {
-		owners, err := readOwners(ctx, c, namespace, m.part())
-		if err != nil && ctx.Err() == nil {
-			return err
-		}
-		if err == nil {
-			lastSeen = owners
-		}
-		if slices.Equal(lastSeen, []string{m.To}) {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.Canceled) {
-				return fmt.Errorf("interrupted: %s may still move to node %q", m.Subject(), m.To)
-			}
-			return fmt.Errorf("%s has not moved to node %q after %s: node %s answers. Check that node %q is "+
-				"reachable (heraldctl status), that it has a working interface that the L2Advertisement allows, "+
-				"and that the node clocks are synchronized",
-				m.Subject(), m.To, moveTimeout, render.OrDash(strings.Join(lastSeen, " and ")), m.To)
-		case <-tick.C:
-		}
-	}
-}
-
-// readOwners returns the nodes whose ServiceL2Status in Herald's namespace reports that they answer for a part.
-func readOwners(ctx context.Context, from client.Client, namespace string, id model.Part) ([]string, error) {
-	c, err := cluster.ReadL2Statuses(ctx, from, namespace, id.Service)
-	if err != nil {
-		return nil, err
-	}
-	var nodes []string
-	for _, o := range ctl.ReportedOwners(c)[id] {
-		nodes = append(nodes, o.Node)
-	}
-	return nodes, nil
-}
-
 // Balance returns the sequence of moves after which all nodes own about the same number of VIP groups. A group moves
 // only to one of its most preferred nodes. If a Service has several IPs of one family, they are placed on different
 // nodes where possible.
@@ -259,7 +155,7 @@ func Balance(v *ctl.View) []Move {
 		assignments = append(assignments, balance.Assignment{
 			Key:        g.Key,
 			Owner:      model.NodeName(owners[0]),
-			Candidates: preferredCandidates(v, g),
+			Candidates: v.Servers(g).Preferred,
 			Siblings:   closestSiblings(g),
 		})
 	}
@@ -283,11 +179,6 @@ func closestSiblings(g *announce.Group) (ips []netip.Addr) {
 		}
 	}
 	return ips
-}
-
-// preferredCandidates returns the most preferred of the candidates that could serve a VIP group.
-func preferredCandidates(v *ctl.View, g *announce.Group) []model.NodeName {
-	return ctl.MostPreferred(g, func(c announce.Candidate) bool { return v.CanServe(g, c.Node) })
 }
 
 // MoveWarning warns that some moves reset connections for lack of connection handoff, or returns "".

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl/l2"
@@ -63,7 +64,7 @@ func (m *moveServer) patch(path string, patch []byte) error {
 
 func (m *moveServer) list(path string, params url.Values) (any, error) {
 	if path != "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses" ||
-		!strings.Contains(params.Get("labelSelector"), "metallb.io/service-name=web") {
+		!strings.Contains(params.Get("labelSelector"), "metallb.io/service-name in (web)") {
 		return nil, errors.New("asked for " + path + " with " + params.Encode())
 	}
 	if m.to != "" && m.after > 0 && time.Since(m.requested) >= m.after {
@@ -72,6 +73,10 @@ func (m *moveServer) list(path string, params url.Values) (any, error) {
 	status := map[string]any{"node": m.owner, "serviceName": "web", "serviceNamespace": "shop"}
 	item := map[string]any{"metadata": map[string]any{"name": "x", "namespace": "lb"}, "status": status}
 	return map[string]any{"apiVersion": "metallb.io/v1beta1", "kind": "ServiceL2StatusList", "items": []any{item}}, nil
+}
+
+func applyMove(ctx context.Context, c client.Client, m l2.Move) error {
+	return l2.ApplyMoves(ctx, c, "lb", []l2.Move{m}, func(l2.Move) {})
 }
 
 func TestApplyMove(t *testing.T) {
@@ -105,9 +110,10 @@ func TestApplyMove(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(time.Until(ctltest.Now()))
 				move := move
 				move.With = tc.with
-				err := l2.ApplyMove(t.Context(), ctltest.NewClient(t, tc.api.handle), "lb", move, ctltest.Now())
+				err := applyMove(t.Context(), ctltest.NewClient(t, tc.api.handle), move)
 				switch {
 				case tc.err == "" && err != nil:
 					t.Error(err)
@@ -130,7 +136,7 @@ func TestApplyMoveInterrupted(t *testing.T) {
 		server := moveServer{owner: "n1"}
 		move := l2.Move{Service: ctltest.Key("shop/web"), From: "n1", To: "n2"}
 
-		err := l2.ApplyMove(ctx, ctltest.NewClient(t, server.handle), "lb", move, ctltest.Now())
+		err := applyMove(ctx, ctltest.NewClient(t, server.handle), move)
 		if err == nil || !strings.HasPrefix(err.Error(), "interrupted:") {
 			t.Errorf("error = %v, want an interruption", err)
 		}
@@ -149,8 +155,8 @@ func TestApplyMoveLosesResponse(t *testing.T) {
 	})
 	move := l2.Move{Service: ctltest.Key("shop/web"), From: "n1", To: "n2"}
 
-	if err := l2.ApplyMove(t.Context(), c, "lb", move, ctltest.Now()); err == nil {
-		t.Error("ApplyMove succeeded, want an error")
+	if err := applyMove(t.Context(), c, move); err == nil {
+		t.Error("the move succeeded, want an error")
 	}
 	if len(server.patches) != 2 {
 		t.Errorf("patches = %q, want the request and its removal", server.patches)

@@ -7,6 +7,7 @@ package l2
 import (
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -57,8 +58,8 @@ type OwnersFilter struct {
 
 // Owners lists the VIP groups with their owners, sorted by VIP. It returns an error if the filter names a node that
 // does not exist and owns nothing.
-func Owners(v *ctl.View, f OwnersFilter) ([]Ownership, error) {
-	out := []Ownership{}
+func Owners(v *ctl.View, f OwnersFilter) (iter.Seq[Ownership], error) {
+	var groups []*announce.Group
 	nodeKnown := f.Node == "" || v.HasNode(f.Node)
 	inNamespace := func(key model.ServiceKey) bool { return ctl.Matches(f.Namespace, key.Namespace) }
 	for i := range v.Announce.Groups {
@@ -68,13 +69,19 @@ func Owners(v *ctl.View, f OwnersFilter) ([]Ownership, error) {
 		}
 		nodeKnown = true
 		if slices.ContainsFunc(g.Services, inNamespace) {
-			out = append(out, ownership(v, g))
+			groups = append(groups, g)
 		}
 	}
 	if !nodeKnown {
 		return nil, fmt.Errorf("there is no node %q", f.Node)
 	}
-	return out, nil
+	return func(yield func(Ownership) bool) {
+		for _, g := range groups {
+			if !yield(ownership(v, g)) {
+				return
+			}
+		}
+	}, nil
 }
 
 // ownership describes a VIP group.
@@ -82,8 +89,10 @@ func ownership(v *ctl.View, g *announce.Group) Ownership {
 	o := Ownership{Addresses: g.Addresses, Services: prose.Strings(g.Services)}
 	o.Nodes, o.Interfaces = v.GroupOwners(g)
 	o.Reason = string(ownershipProblem(v, g, len(o.Nodes) == 0))
-	for _, c := range g.Candidates {
-		if node := string(c.Node); v.CanServe(g, c.Node) && !slices.Contains(o.Nodes, node) {
+	servers := v.Servers(g).Candidates
+	o.Others = make([]string, 0, len(servers))
+	for i := range servers {
+		if node := string(servers[i].Node); !slices.Contains(o.Nodes, node) {
 			o.Others = append(o.Others, node)
 		}
 	}
@@ -151,7 +160,7 @@ func newShare(v *ctl.View, node model.NodeName) *NodeShare {
 }
 
 // PrintOwners writes the VIP groups and the nodes' shares in the given format.
-func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format render.Format) error {
+func PrintOwners(w io.Writer, list iter.Seq[Ownership], shares []NodeShare, format render.Format) error {
 	err := render.Table[Ownership]{
 		Titles: []string{"ADDRESSES", "SERVICES", "NODE", "INTERFACES", "COULD TAKE OVER"},
 		Cells: func(o *Ownership, limit int) []string {
@@ -164,7 +173,7 @@ func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format rende
 				strings.Join(o.Interfaces, ","), render.Abbreviate(o.Others, limit),
 			}
 		},
-	}.Print(w, format, list, map[string]any{"owners": list, "nodes": shares})
+	}.Stream(w, format, list, "owners", map[string]any{"nodes": shares})
 	// Without headers, the second table would look like more rows of the first.
 	if err != nil || format.Encode != nil || format.NoHeaders {
 		return err

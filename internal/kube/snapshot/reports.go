@@ -159,6 +159,10 @@ func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.Part][]announ
 			Suppressed:       len(s.Status.Interfaces) == 0 && s.Status.Reason != "",
 			ConflictingNodes: nodeNames(s.Status.ConflictingNodes),
 		}
+		for _, i := range s.Status.Interfaces {
+			r.Interfaces = append(r.Interfaces, i.Name)
+		}
+		slices.Sort(r.Interfaces)
 		code := reason.Code(s.Status.Reason)
 		if _, known := reason.Lookup(code); known {
 			r.Problem = reason.Reason{Code: code, Text: s.Status.Message}
