@@ -22,6 +22,10 @@ func (v *View) currentFaults(reports *announce.Reports) map[model.NodeName]annou
 	return faults
 }
 
+// NodeDown reports whether a node and its Pods are gone, as far as the speakers know. If another node answers on its
+// behalf, only its speaker is down.
+func (v *View) NodeDown(node model.NodeName) bool { return v.Dead[node] && v.Proxies[node] == "" }
+
 // HarmfulFault returns the failed health check that keeps a node from serving the clients of a VIP group (IPs that have
 // the same L2 owner): the node hangs, or has IP forwarding off. Other faults are only warnings. It returns the zero
 // Reason if there is none, if the group has health checks disabled, or if the group is nil.

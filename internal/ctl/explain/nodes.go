@@ -232,8 +232,7 @@ func (e *explanation) deadNodeLines() []string {
 }
 
 // deadNodesWithEndpoints returns the dead nodes that have endpoints of the Service, each with whether any of these is
-// ready. A node is dead if other speakers cannot reach it. One for which another node answers ARP and NDP (Proxies) is
-// left out: only its speaker is down.
+// ready.
 func (e *explanation) deadNodesWithEndpoints() map[model.NodeName]bool {
 	out := map[model.NodeName]bool{}
 	for _, slice := range e.view.Cluster.EndpointSlices {
@@ -242,7 +241,7 @@ func (e *explanation) deadNodesWithEndpoints() map[model.NodeName]bool {
 		}
 		for _, ep := range slice.Endpoints {
 			node := model.NodeName(ptr.Deref(ep.NodeName, ""))
-			if e.view.Dead[node] && e.view.Proxies[node] == "" {
+			if e.view.NodeDown(node) {
 				ready := ptr.Deref(ep.Conditions.Ready, true)
 				out[node] = out[node] || ready
 			}
