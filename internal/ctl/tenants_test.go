@@ -333,7 +333,7 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 
 	view := ctl.NewView(&cluster.State{Namespace: "herald", Objects: c.Objects})
 	status.New(view)
-	if err := ui.New().Show(view, ""); err != nil {
+	if err := ui.New().ShowDump(view); err != nil {
 		tb.Fatal(err)
 	}
 	if err := explain.Service(io.Discard, view, model.ServiceKey{Namespace: "shop", Name: c.svc.Name}, nil); err != nil {

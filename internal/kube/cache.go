@@ -303,21 +303,6 @@ func (c *Cache) Stale() bool {
 	return false
 }
 
-// OnChange registers a function that is called whenever a cached object or the sync state of a kind changes. The
-// function must not block. OnChange is meant for heraldctl's caches (NewViewCache), whose informers exist from the
-// start.
-func (c *Cache) OnChange(changed func()) error {
-	c.subscribe(changed)
-	handler := onContentChange(func(client.Object) { changed() })
-	handler.DeleteFunc = func(any) { changed() }
-	for _, kind := range c.kinds {
-		if _, err := kind.informer.AddEventHandler(handler); err != nil {
-			return fmt.Errorf("watch %s: %w", kind, err)
-		}
-	}
-	return nil
-}
-
 func (c *Cache) subscribe(changed func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+	ctrlcache "sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -151,7 +153,9 @@ func TestListVersions(t *testing.T) {
 	const item = `{"metadata":{"resourceVersion":"%d"}}`
 	cfg, w := testServer(t, http.StatusOK, fmt.Sprintf(`{"kind":"PartialObjectMetadataList",`+
 		`"apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"8"},"items":[`+item+`,`+item+`]}`, 7, 3))
-	c, err := NewViewCache(t.Context(), cfg, controllerSelection())
+	scheme := NewScheme()
+	options := ctrlcache.Options{Scheme: scheme, Mapper: newRESTMapper(scheme), ByObject: controllerSelection()}
+	c, err := newCache(cfg, options, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,9 +57,9 @@ func newRESTMapper(scheme *runtime.Scheme) meta.RESTMapper {
 }
 
 // NewClient returns a client without a cache. It sends no request.
-func NewClient(cfg *rest.Config) (client.Client, error) {
+func NewClient(cfg *rest.Config) (client.WithWatch, error) {
 	scheme := NewScheme()
-	c, err := client.New(cfg, client.Options{Scheme: scheme, Mapper: newRESTMapper(scheme)})
+	c, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme, Mapper: newRESTMapper(scheme)})
 	if err != nil {
 		return nil, fmt.Errorf("create the client: %w", err)
 	}

@@ -89,37 +89,31 @@ func NodePodSelection(node string) Selection {
 	}
 }
 
-// ViewSelection is what heraldctl reads. namespace is Herald's own. searched is where heraldctl looks for
-// installations and their pools: the same namespace if the user has named it, and otherwise empty.
-func ViewSelection(namespace, searched string) Selection {
-	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
-	pools := own
-	pools.Field = in(searched)
+// ViewSelection is what heraldctl reads. It has no namespaces, because each request names its own.
+func ViewSelection() Selection {
+	custom := cache.ByObject{Transform: transform(stripCustomResource)}
 	components := []string{api.ComponentController, api.ComponentSpeaker}
 	isComponent, _ := labels.NewRequirement(LabelComponent, selection.In, components) // constants are valid
-	return withConfiguration(own, Selection{
+	return withConfiguration(custom, Selection{
 		&corev1.Service{}:            {Transform: transform(stripControllerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Namespace{}:          {Transform: transform(stripNamespace)},
 		&corev1.ResourceQuota{}:      {Transform: transform(stripQuota)},
 		&discoveryv1.EndpointSlice{}: {Transform: transform(stripSpeakerEndpointSlice)},
-		&v1alpha1.IPReservation{}:    {Transform: transform(stripCustomResource)},
 		&corev1.Pod{}: {
-			Field:     in(namespace),
 			Label:     labels.NewSelector().Add(*isComponent),
 			Transform: transform(stripComponentPod),
 		},
 		&appsv1.DaemonSet{}: {
-			Field:     in(searched),
 			Label:     labels.SelectorFromSet(labels.Set{LabelComponent: api.ComponentSpeaker}),
 			Transform: transform(stripDaemonSet),
 		},
 
-		&v1beta1.IPAddressPool{}: pools,
-
-		&v1beta1.ConfigurationState{}: own,
-		&v1beta1.ServiceL2Status{}:    own,
-		&v1alpha1.BGPSession{}:        own,
+		&v1beta1.IPAddressPool{}:      custom,
+		&v1beta1.ConfigurationState{}: custom,
+		&v1beta1.ServiceL2Status{}:    custom,
+		&v1alpha1.IPReservation{}:     custom,
+		&v1alpha1.BGPSession{}:        custom,
 	})
 }
 

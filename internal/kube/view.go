@@ -5,11 +5,11 @@ package kube
 import (
 	"context"
 	"fmt"
-	"log/slog"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,41 +21,61 @@ import (
 // pageSize is the number of objects in one response to a list request.
 const pageSize = 500
 
-// NewViewClient returns heraldctl's client. It has no cache, but its lists have the selectors and transforms of
-// ViewSelection. The caller chooses their namespace.
-func NewViewClient(cfg *rest.Config) (client.Client, error) {
+// NewViewClient returns heraldctl's client. It has no cache, but its lists and watches have the selectors and
+// transforms of ViewSelection. The caller chooses their namespace.
+func NewViewClient(cfg *rest.Config) (client.WithWatch, error) {
 	direct, err := NewClient(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &viewClient{Client: direct, selection: ViewSelection(metav1.NamespaceAll, metav1.NamespaceAll)}, nil
+	return &viewClient{WithWatch: direct, selection: ViewSelection()}, nil
 }
 
 type viewClient struct {
-	client.Client
+	client.WithWatch
 	selection Selection
 }
 
 // List implements client.Reader.
 func (c *viewClient) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	gvk := KindOf(list, c.Scheme())
-	for obj, kind := range c.selection {
-		if KindOf(obj, c.Scheme()) == gvk {
-			return ListInPages(ctx, c.Client, list, kind, opts...)
-		}
+	kind, err := c.selectionOf(list)
+	if err != nil {
+		return err
 	}
-	return fmt.Errorf("list %s: ViewSelection lacks this kind", gvk.Kind)
+	return ListInPages(ctx, c.WithWatch, list, kind, opts...)
 }
 
-// NewViewCache returns a cache for heraldctl, without a Manager. It has no tombstones, and logs nothing.
-func NewViewCache(ctx context.Context, cfg *rest.Config, selection Selection) (*Cache, error) {
-	scheme := NewScheme()
-	options := cache.Options{Scheme: scheme, Mapper: newRESTMapper(scheme), ByObject: selection}
-	c, err := newCache(cfg, options, slog.New(slog.DiscardHandler))
+// Watch implements client.WithWatch. The caller must receive its events until the channel is closed.
+func (c *viewClient) Watch(
+	ctx context.Context,
+	list client.ObjectList,
+	opts ...client.ListOption,
+) (watch.Interface, error) {
+	kind, err := c.selectionOf(list)
 	if err != nil {
 		return nil, err
 	}
-	return c, c.addInformers(ctx)
+	events, err := c.WithWatch.Watch(ctx, list, selectors(kind).ApplyOptions(opts))
+	if err != nil || kind.Transform == nil {
+		return events, err
+	}
+	return watch.Filter(events, func(event watch.Event) (watch.Event, bool) {
+		if event.Type != watch.Error {
+			_, _ = kind.Transform(event.Object) // it works in place, and cannot fail
+		}
+		return event, true
+	}), nil
+}
+
+// selectionOf returns the selectors and the transform for the items of a list.
+func (c *viewClient) selectionOf(list client.ObjectList) (cache.ByObject, error) {
+	gvk := KindOf(list, c.Scheme())
+	for obj, kind := range c.selection {
+		if KindOf(obj, c.Scheme()) == gvk {
+			return kind, nil
+		}
+	}
+	return cache.ByObject{}, fmt.Errorf("list %s: ViewSelection lacks this kind", gvk.Kind)
 }
 
 // ListInPages lists a kind in several requests, with the selectors and the transform of kind. apiReader

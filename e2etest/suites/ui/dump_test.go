@@ -14,6 +14,7 @@ import (
 type size struct {
 	nodes, services int
 	routers         int // 0: ARP
+	idle            int // the number of nodes, from the last one back, whose BGP sessions are down
 }
 
 type object = map[string]any
@@ -24,9 +25,8 @@ func meta(namespace, name string, labels object) object {
 	return object{"namespace": namespace, "name": name, "creationTimestamp": "2026-01-01T00:00:00Z", "labels": labels}
 }
 
-// dump writes the dump of a synthetic cluster, and returns its path.
-func dump(t *testing.T, s size) string {
-	t.Helper()
+// objects returns the objects of a synthetic cluster, by their list in a dump.
+func objects(s size) map[string][]object {
 	lists := map[string][]object{}
 	add := func(list string, o object) { lists[list] = append(lists[list], o) }
 	add(
@@ -61,12 +61,16 @@ func dump(t *testing.T, s size) string {
 			},
 		)
 		add("pods", object{"component": "speaker", "pod": "speaker-" + node(n), "node": node(n), "ready": true})
+		state := "Established"
+		if n >= s.nodes-s.idle {
+			state = "Idle"
+		}
 		for _, p := range peers {
 			add(
 				"bgpSessions",
 				object{
 					"metadata": meta(herald, node(n)+p, nil),
-					"status":   object{"node": node(n), "peer": p, "state": "Established"},
+					"status":   object{"node": node(n), "peer": p, "state": state},
 				},
 			)
 		}
@@ -120,6 +124,12 @@ func dump(t *testing.T, s size) string {
 			report("serviceL2Statuses", i*7/3, object{"interfaces": []object{{"name": "eth0"}}})
 		}
 	}
+	return lists
+}
+
+// dump writes a dump with these objects, and returns its path.
+func dump(t *testing.T, lists map[string][]object) string {
+	t.Helper()
 	all := object{"format": "heraldlb.io/dump/v1", "taken": "2026-03-01T12:00:00Z", "namespace": herald}
 	for name, list := range lists {
 		all[name] = list

@@ -1,223 +1,103 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui tests heraldctl ui in Chromium, at several window sizes. It reads cluster dumps, so it needs no lab. The
-// ui scenario covers live updates during a node failure.
+// Package ui tests heraldctl ui in Chromium. It uses dumps and a fake API server, so it needs no lab. The ui scenario
+// covers a real cluster during a node failure.
 package ui
 
 import (
-	"bufio"
-	"flag"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
+	"fmt"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/heraldlb/herald/e2etest/internal/browser"
-	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
-var shots = flag.String("shots", "", "write a screenshot of each case into this directory")
+// overlapsScript counts the pairs of visible blocks that cover each other.
+const overlapsScript = `(() => {
+	const blocks = [...document.querySelectorAll(".box, .card, .panel")].map((e) => e.getBoundingClientRect());
+	const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+	return blocks.flatMap((a, i) => blocks.slice(0, i).filter((b) => overlap(a, b))).length;
+})()`
 
+// TestPage shows clusters of several sizes on a desktop and on a phone.
 func TestPage(t *testing.T) {
-	t.Parallel()
-	if _, err := exec.LookPath("chromium"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("SKIPPED: ", err)
-	}
 	for _, tc := range []struct {
-		name          string
-		size          size
-		width, height int
-		dark          bool
-		want          []string // in this order
+		name  string
+		size  size
+		lines string   // the number of lines in the diagram
+		want  []string // in this order
 	}{
 		{
-			name: "one", size: size{nodes: 1, services: 1}, width: 1000, height: 500,
-			want: []string{"The Service is reachable", "192.168.2.130", "shop/web", "node1", "1 address", "node1"},
+			name: "one", size: size{nodes: 1, services: 1}, lines: "2",
+			want: []string{"The Service is reachable", "Dump of 1 Mar 2026", "192.168.2.130", "node1", "1 VIP", "1 Pod"},
 		},
 		{ // make pictures saves this case as docs/ui.png
-			name: "docs", size: size{nodes: 3, services: 4}, width: 900, height: 540,
-			want: []string{"1 of 4 Services is unreachable", "shop/search"},
-		},
-		{
-			name: "few", size: size{nodes: 3, services: 5}, width: 1600, height: 900,
+			name: "docs", size: size{nodes: 3, services: 4}, lines: "6",
 			want: []string{
-				"1 of 5 Services is unreachable", "192.168.2.132", "has no serving endpoints", "Check Pod readiness",
-				"Clients connect to", "192.168.2.134",
+				"1 of 4 Services is unreachable", "shop/search", "192.168.2.132", "has no serving endpoints",
+				"Check Pod readiness", "shop/mail", "4 of 2,048 in use",
 			},
 		},
 		{
-			name: "few on a phone", size: size{nodes: 3, services: 5}, width: 400, height: 900, dark: true,
-			want: []string{"1 of 5 Services is unreachable", "192.168.2.132", "has no serving endpoints", "192.168.2.134"},
+			name: "routers", size: size{nodes: 16, services: 2, routers: 2, idle: 2}, lines: "12",
+			want: []string{"there are 4 problems", "node15 to tor1", "node16 to tor2", "14 nodes to tor1 and tor2"},
 		},
 		{
-			name: "routers", size: size{nodes: 3, services: 4, routers: 2}, width: 1600, height: 900, dark: true,
-			want: []string{"through router", "tor1", "tor2", "node1", "3 addresses"},
-		},
-		{
-			name: "routers on a phone", size: size{nodes: 3, services: 4, routers: 2}, width: 400, height: 900,
-			want: []string{"Clients connect to", "node1", "3 addresses"},
-		},
-		{
-			name: "many", size: size{nodes: 30, services: 1000}, width: 1600, height: 1000,
+			name: "many", size: size{nodes: 30, services: 1000}, lines: "0",
 			want: []string{
-				"10 of 1,000 Services are unreachable", "192.168.2.132", "and 7 more", "has no serving endpoints",
-				"990 Services", "node30", "Pods",
+				"10 of 1,000 Services are unreachable", "shop/search", "shop/web903", "has no serving endpoints",
+				"1–25 of 1,000", "shop/search", "shop/api", "1–12 of 30",
 			},
-		},
-		{
-			name: "many on a phone", size: size{nodes: 30, services: 1000}, width: 400, height: 900, dark: true,
-			want: []string{"10 of 1,000 Services are unreachable", "and 7 more", "990 Services", "node30", "Pods"},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			p := open(t, dump(t, tc.size))
-			if err := p.Show(tc.width, tc.height, tc.dark); err != nil {
-				t.Fatal(err)
+			b := open(t, "--from", dump(t, objects(tc.size)))
+			if got := b.eval(`document.querySelectorAll("path[d]").length`); got != tc.lines {
+				t.Errorf("the diagram has %s lines, want %s", got, tc.lines)
 			}
-			until(t, p, `document.querySelectorAll("#map .box").length > 0`, "true")
-			inOrder(t, eval(t, p, "document.body.innerText"), tc.want)
-			if got := eval(t, p, "document.documentElement.scrollWidth <= innerWidth"); got != "true" {
-				t.Error("the page is wider than the window")
+			for _, window := range []struct {
+				suffix        string
+				width, height int
+				dark          bool
+			}{{"", 1100, 700, false}, {"-phone", 390, 900, true}} {
+				b.must(b.Show(window.width, window.height, window.dark))
+				b.eval("new Promise(requestAnimationFrame)") // after the resize event
+				b.waitFor("body", tc.want...)
+				if b.eval(fmt.Sprint("document.documentElement.scrollWidth > ", window.width)) == "true" {
+					t.Errorf("the page is wider than %d pixels", window.width)
+				}
+				if n := b.eval(overlapsScript); n != "0" {
+					t.Errorf("%s blocks overlap at %d pixels", n, window.width)
+				}
+				b.screenshot(window.suffix)
 			}
-			if tc.size.services < 10 || tc.width > 600 { // else one is below the other
-				until(t, p, `document.querySelectorAll("#map path").length > 1`, "true")
-			}
-			screenshot(t, p, tc.name)
 		})
 	}
 }
 
-// TestKeyboard finds a Service and opens its explanation, using only the keyboard.
+// TestKeyboard finds a Service among a thousand and opens its details, using only the keyboard.
 func TestKeyboard(t *testing.T) {
-	t.Parallel()
-	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("SKIPPED: ", err) // TestPage fails in CI
-	}
-	p := open(t, dump(t, size{nodes: 30, services: 1000}))
-	until(t, p, `document.querySelectorAll("#map .box").length > 0`, "true")
-	press := func(key, text string) {
-		t.Helper()
-		for _, kind := range []string{"keyDown", "keyUp"} {
-			k := map[string]any{
-				"type":                  kind,
-				"key":                   key,
-				"code":                  key,
-				"windowsVirtualKeyCode": map[string]int{"Tab": 9, "Enter": 13, "Escape": 27}[key],
-			}
-			if kind == "keyDown" {
-				k["text"] = text
-			}
-			if err := p.Do("Input.dispatchKeyEvent", k, nil); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	press("Tab", "")
-	for _, c := range "web777" {
-		press(string(c), string(c))
-	}
-	until(t, p, `document.querySelector("#map").innerText.includes("shop/web777")`, "true")
-	press("Tab", "")
-	press("Enter", "\r")
-	until(t, p, `document.querySelector("#more[open]")?.innerText`+
-		`.includes("Service shop/web777 has 192.168.5.156. Node") ?? false`, "true")
-	press("Escape", "")
-	until(t, p, `document.querySelector("#more[open]") === null && document.activeElement.id`, "a:shop/web777")
+	b := open(t, "--from", dump(t, objects(size{nodes: 30, services: 1000})))
+	b.must(b.Show(1100, 700, false))
+	b.press(strings.Split("/nowhere", "")...)
+	b.waitFor("main", "Nothing found for “nowhere”", "10 other problems")
+
+	b.press("Tab")
+	b.press(strings.Split("/web7", "")...)
+	b.waitFor("main", "1 Service found for “web7”", "Show 110 similar", "192.168.2.136")
+	b.press("Tab", "Tab", "Tab", "Enter")
+	b.waitFor("#details[open]", "shop/web7", "Dump of 1 Mar 2026", "Service shop/web7 has 192.168.2.136. Node")
+	b.press("Escape")
+	b.waitFor("main .box:focus", "192.168.2.136")
 }
 
-// open shows the dump in a browser.
-func open(t *testing.T, dump string) *browser.Page {
-	t.Helper()
-	heraldctl := repo.Path("bin/heraldctl")
-	if _, err := os.Stat(heraldctl); err != nil && os.Getenv("CI") != "true" {
-		t.Skip("bin/heraldctl is missing: run make build")
-	}
-	ctl := exec.CommandContext(t.Context(), heraldctl, "ui", "--from", dump)
-	out, err := ctl.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := ctl.Start(); err != nil {
-		t.Fatalf("%v (run make build)", err)
-	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
-	args := browser.Args(t.TempDir())
-	p, err := browser.Open(
-		exec.CommandContext(t.Context(), args[0], args[1:]...),
-		regexp.MustCompile(`http\S+`).FindString(line),
-	)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		for _, c := range p.ConsoleErrors() {
-			t.Errorf("browser console error: %s", c)
-		}
-		p.Close()
-		_ = ctl.Wait() // killed by the context
-	})
-	return p
-}
-
-func eval(t *testing.T, p *browser.Page, script string) string {
-	t.Helper()
-	out, err := p.Eval(script)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
-// until waits up to 20 seconds for a script to return want.
-func until(t *testing.T, p *browser.Page, script, want string) {
-	t.Helper()
-	for begun := time.Now(); ; {
-		got := eval(t, p, script)
-		if got == want {
-			return
-		}
-		if time.Since(begun) > 20*time.Second {
-			t.Fatalf("%s is %s, want %s; the page:\n%s", script, got, want, eval(t, p, "document.body.innerText"))
-		}
-		eval(t, p, "new Promise(requestAnimationFrame)") // the next frame
-	}
-}
-
-func inOrder(t *testing.T, text string, want []string) {
-	t.Helper()
-	rest := text
-	for _, w := range want {
-		_, after, ok := strings.Cut(rest, w)
-		if !ok {
-			t.Errorf("there is no %q after what comes before it in %q:\n%s", w, want, text)
-			return
-		}
-		rest = after
-	}
-}
-
-func screenshot(t *testing.T, p *browser.Page, name string) {
-	t.Helper()
-	if *shots == "" {
-		return
-	}
-	// After a resize, the page redraws its lines in the next frame, and then animates them into place.
-	eval(t, p, "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
-	until(t, p, "document.getAnimations().length", "0")
-	png, err := p.Screenshot()
-	if err == nil {
-		err = os.WriteFile(filepath.Join(*shots, strings.ReplaceAll(name, " ", "-")+".png"), png, 0o600)
-	}
-	if err != nil {
-		t.Error(err)
+// TestMarkupIsText shows a cluster whose names are HTML.
+func TestMarkupIsText(t *testing.T) {
+	const markup = `<img src=x>&amp;#?%"`
+	lists := objects(size{nodes: 1, services: 1})
+	lists["services"][0]["metadata"].(object)["name"] = markup
+	b := open(t, "--from", dump(t, lists))
+	b.click("#services tbody a")
+	b.waitFor("#details[open]", "shop/"+markup, "Service shop/"+markup+" has 192.168.2.130")
+	if n := b.eval("document.images.length"); n != "0" {
+		t.Errorf("the page has %s images", n)
 	}
 }

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -21,7 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
-const uiLong = `Serves a live, read-only diagram of VIPs, nodes and Pods on localhost, using your credentials.
+const uiLong = `Serves a live, read-only page of problems, VIPs, nodes and Pods on localhost, using your credentials.
 The URL contains a secret token: do not share it.`
 
 const uiExample = `  heraldctl ui
@@ -30,16 +29,20 @@ const uiExample = `  heraldctl ui
 const (
 	// uiPort is the default port of the page.
 	uiPort = 8470
-	// redrawPauseFactor is the pause after an update, as a multiple of the time that the update took. It bounds the
-	// CPU load in a large cluster.
-	redrawPauseFactor = 3
+	// uiCheckInterval is how often to confirm that the page is current while nothing changes. It also limits the pause
+	// after an update, so that a pause never makes the page stale.
+	uiCheckInterval = 2 * time.Second
+	// uiPauseFactor is the pause after an update, as a multiple of the time that the update took. It bounds the CPU
+	// load in a large cluster, and uiMinPause bounds the rate of requests in a small one.
+	uiPauseFactor = 3
+	uiMinPause    = 250 * time.Millisecond
 )
 
 func uiCommand(s *source) *cobra.Command {
 	var port int
 	cmd := &cobra.Command{
 		Use:     "ui",
-		Short:   "Show the cluster as a diagram in your browser",
+		Short:   "Show the cluster in your browser",
 		Long:    uiLong,
 		Example: uiExample,
 		Args:    cobra.NoArgs,
@@ -82,23 +85,35 @@ func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 		if err != nil {
 			return err
 		}
-		return server.Show(ctl.NewView(c), "")
-	}
-	cfg, err := s.restConfig()
-	if err != nil {
-		return err
-	}
-	direct, err := kube.NewViewClient(cfg)
-	if err != nil {
-		return err
+		return server.ShowDump(ctl.NewView(c))
 	}
 	u := &updater{cmd: cmd, source: s, changed: latest.NewSignal(), server: server}
-	u.watcher = cluster.NewWatcher(cfg, direct, u.changed.Notify)
-	if err := u.read(); err != nil {
+	var err error
+	if u.watcher, err = newWatcher(s, u.changed.Notify); err != nil {
+		return err
+	}
+	if err := u.update(); err != nil {
 		return err
 	}
 	go u.run(cmd.Context())
 	return nil
+}
+
+func newWatcher(s *source, changed func()) (*cluster.Watcher, error) {
+	cfg, err := s.restConfig()
+	if err != nil {
+		return nil, err
+	}
+	requests, err := kube.NewViewClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Timeout = 0 // --request-timeout covers the whole response, so it would cut off every watch
+	watches, err := kube.NewViewClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return cluster.NewWatcher(requests, watches, changed), nil
 }
 
 // updater passes each new state of a cluster to the server of the page.
@@ -109,43 +124,42 @@ type updater struct {
 	changed latest.Signal // the watcher notifies it
 	server  *ui.Server
 
-	view        *ctl.View // from the last read that has succeeded
-	readStarted time.Time // when the last read began
+	view *ctl.View // from the last read that has succeeded
 }
 
-// read replaces the view. After an error, the old view stays.
-func (u *updater) read() error {
-	u.readStarted = time.Now()
-	c, err := u.watcher.Read(u.cmd.Context(), u.source.readOptions(u.cmd, model.ServiceKey{}))
-	if errors.Is(err, cluster.ErrNotSynced) {
-		return nil
-	}
+// update reads the cluster, and shows the result.
+func (u *updater) update() error {
+	opt := u.source.readOptions(u.cmd, model.ServiceKey{})
+	c, err := u.watcher.Read(u.cmd.Context(), opt)
 	if err != nil {
 		return err
 	}
-	u.view = ctl.NewView(c)
-	return nil
+	if u.view == nil || u.view.Cluster != c {
+		u.view = ctl.NewView(c)
+	}
+	return u.server.Show(u.view, opt.Now)
 }
 
-// run shows the view, and a new one after each change of the cluster, until ctx ends.
+// run updates the page after each change of the cluster, and every uiCheckInterval, until ctx ends.
 func (u *updater) run(ctx context.Context) {
-	readError := ""
-	for {
-		if err := u.server.Show(u.view, readError); err != nil {
-			u.cmd.PrintErrln("Cannot update the page:", err)
-		}
-		if !sleep.For(ctx, redrawPauseFactor*time.Since(u.readStarted)) {
-			return
-		}
+	check := time.NewTicker(uiCheckInterval)
+	defer check.Stop()
+	for idleSince := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-u.changed:
-		case <-time.After(cluster.RefreshInterval):
+		case <-check.C:
 		}
-		readError = ""
-		if err := u.read(); err != nil {
-			readError = err.Error()
+		started := time.Now()
+		if wasSuspended := started.Round(0).Sub(idleSince) > 3*uiCheckInterval; wasSuspended {
+			u.watcher.Reset() // its watches are behind
 		}
+		if err := u.update(); err != nil {
+			u.server.ShowError(err)
+		}
+		idleSince = time.Now()
+		pause := uiPauseFactor * idleSince.Sub(started)
+		sleep.For(ctx, min(max(pause, uiMinPause), uiCheckInterval))
 	}
 }

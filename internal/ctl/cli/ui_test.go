@@ -16,10 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
+
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
-// Changes reach the browser through watches, without repeating any request.
+// Changes reach the browser through watches, without listing anything again.
 func TestUI(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -33,10 +35,6 @@ func TestUI(t *testing.T) {
 			asked[r.URL.String()]++
 			mu.Unlock()
 			fmt.Fprint(w, listOf(r.URL.Path, ""))
-			return
-		}
-		if r.URL.Query().Has("sendInitialEvents") {
-			http.Error(w, "list first", http.StatusBadRequest)
 			return
 		}
 		_ = http.NewResponseController(w).Flush()
@@ -57,20 +55,19 @@ func TestUI(t *testing.T) {
 	}))
 	t.Cleanup(api.Close)
 	started := time.Now()
-	updates := openUI(t, "--kubeconfig", kubeconfigOf(t, api.URL), "--request-timeout=1h")
+	page := openUI(t, "--kubeconfig", kubeconfigOf(t, api.URL), "--request-timeout=1h")
 	for _, name := range []string{"node1", "node2"} {
 		node <- name
-		for !strings.Contains(updates.Text(), `"`+name+`":`) {
-			if !updates.Scan() {
-				t.Fatalf("the updates ended without %s: %v", name, updates.Err())
-			}
+		shown := func(context.Context) (bool, error) { return strings.Contains(pollUI(t, page), `"`+name+`"`), nil }
+		if err := wait.PollUntilContextTimeout(t.Context(), uiMinPause, time.Minute, true, shown); err != nil {
+			t.Fatalf("%s is not shown: %v", name, err)
 		}
 	}
 	mu.Lock()
 	defer mu.Unlock()
 	refreshes := int(time.Since(started) / cluster.RefreshInterval) // 0, unless the test runs in an emulator
 	for url, n := range asked {
-		if n > 1+refreshes {
+		if isPing := strings.HasPrefix(url, "/api/v1/namespaces/default?"); !isPing && n > 1+refreshes {
 			t.Errorf("%s was read %d times", url, n)
 		}
 	}
@@ -84,8 +81,8 @@ func checkWatchHasNoTimeout(t *testing.T, r *http.Request) {
 	}
 }
 
-// openUI runs heraldctl ui until the test ends, and returns what it sends to the browser.
-func openUI(t *testing.T, args ...string) *bufio.Scanner {
+// openUI runs heraldctl ui until the test ends, and returns the URL of its page.
+func openUI(t *testing.T, args ...string) string {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	out, in := io.Pipe()
@@ -109,23 +106,22 @@ func openUI(t *testing.T, args ...string) *bufio.Scanner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := http.NewRequestWithContext(
-		ctx,
-		http.MethodGet,
-		regexp.MustCompile(`http://127\S+`).FindString(line)+"updates",
-		http.NoBody,
-	)
+	return regexp.MustCompile(`http://127\S+`).FindString(line)
+}
+
+// pollUI returns what heraldctl ui sends to the page at a URL.
+func pollUI(t *testing.T, page string) string {
+	t.Helper()
+	res, err := http.Get(page + "updates")
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, err := http.DefaultClient.Do(r)
+	defer res.Body.Close()
+	update, err := io.ReadAll(res.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { res.Body.Close() })
-	lines := bufio.NewScanner(res.Body)
-	lines.Buffer(nil, 1<<20)
-	return lines
+	return string(update)
 }
 
 // A port that is taken is an error only if the user has asked for it.
@@ -149,7 +145,7 @@ func TestUIPort(t *testing.T) {
 	if ip := other.Addr().(*net.TCPAddr).IP; !ip.IsLoopback() {
 		t.Errorf("it listens on %s", ip)
 	}
-	if updates := openUI(t, "--from", "-"); !updates.Scan() || !strings.Contains(updates.Text(), "shop/web") {
-		t.Errorf("the dump is not drawn: %s, %v", updates.Text(), updates.Err())
+	if update := pollUI(t, openUI(t, "--from", "-")); !strings.Contains(update, "shop/web") {
+		t.Errorf("the dump is not shown: %s", update)
 	}
 }

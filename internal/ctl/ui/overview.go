@@ -5,86 +5,130 @@ package ui
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"time"
 
-	corebgp "github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/addresses"
-	"github.com/heraldlb/herald/internal/ctl/bgp"
 	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
-// overview is the data that heraldctl ui draws: the results of several other commands for one View.
+// overview is everything that the page can show about one View. It is immutable. Each list has its faults first.
 type overview struct {
-	Status    status.Status       `json:"status"`
-	Addresses []addresses.Address `json:"addresses"`
-	Sessions  []bgp.Session       `json:"sessions"`
-	// Nodes maps every node to its problem or that of its speaker, or to "" if both are healthy.
-	Nodes map[string]string `json:"nodes"`
-	// Connections counts, for each node that has any, the connections that it still serves for VIPs that have moved.
-	Connections map[string]int32 `json:"connections,omitempty"`
-	// Pods counts the serving endpoints by Service and node. The node "" has those outside the cluster.
-	Pods  map[string]map[string]int `json:"pods"`
-	Notes []string                  `json:"notes"`
+	view    *ctl.View
+	version int // increases with each View
+
+	headline headline
+	findings []*finding
+	services []*service
+	nodes    []*node
+	pools    []*pool
+	history  history
+	notes    []string
 }
 
-// maxDrawnNodes limits the nodes that an overview lists for one IP.
-const maxDrawnNodes = 100
+// headline sums up the cluster in one sentence.
+type headline struct {
+	Text   string `json:"text"`
+	Faulty bool   `json:"faulty"`
+}
 
-// newOverview collects everything that the web UI shows.
-func newOverview(v *ctl.View) (overview, error) {
-	list, err := addresses.List(v, addresses.Filter{})
+// newOverview describes a view that was read at the given time. previous is the overview that it replaces, or nil.
+func newOverview(v *ctl.View, previous *overview, at time.Time) (*overview, error) {
+	ips, err := addresses.List(v, addresses.Filter{})
 	if err != nil {
-		return overview{}, err
+		return nil, err
 	}
-	o := overview{
-		Status:      status.New(v),
-		Addresses:   list,
-		Sessions:    bgp.DesiredSessions(v),
-		Nodes:       map[string]string{},
-		Connections: map[string]int32{},
-		Pods:        map[string]map[string]int{},
-		Notes:       v.Cluster.Notes,
+	if previous == nil {
+		previous = &overview{}
 	}
-	if slices.ContainsFunc(list, func(a addresses.Address) bool { return len(a.Nodes) > maxDrawnNodes }) {
-		note := fmt.Sprintf("Only %d of the nodes that announce an address are drawn.", maxDrawnNodes)
-		o.Notes = append(slices.Clip(o.Notes), note)
-	}
-	for i := range list {
-		list[i].Nodes = list[i].Nodes[:min(len(list[i].Nodes), maxDrawnNodes)]
-	}
-	for i := range o.Sessions { // a BGPPeer is drawn as one router
-		o.Sessions[i].Peer, _ = corebgp.SplitName(o.Sessions[i].Peer)
-	}
-	for i := range v.Snapshot.Nodes {
-		name := v.Snapshot.Nodes[i].Name
-		o.Nodes[string(name)] = nodeProblem(v, name)
-		if rules := v.SpeakerState(string(name)).Rules; rules != nil && rules.Connections > 0 && !v.Dead[name] {
-			o.Connections[string(name)] = rules.Connections
-		}
-	}
-	for i := range v.Snapshot.Services {
-		svc := &v.Snapshot.Services[i]
-		o.Pods[svc.Key.String()] = endpointsByNode(svc)
+	health := status.New(v)
+	o := &overview{view: v, version: previous.version + 1, notes: v.Cluster.Notes}
+	o.services = listServices(v, ips)
+	o.findings = listFindings(&health, o.services)
+	o.nodes = listNodes(v, o.services, o.findings)
+	o.pools = listPools(v)
+	o.headline = o.summarize()
+	o.history = previous.history.next(o.services, at)
+	if health.ControlPlane != nil {
+		o.notes = append(slices.Clip(o.notes), "Control plane: "+health.ControlPlane.Text)
 	}
 	return o, nil
 }
 
-// endpointsByNode counts the serving endpoints of a Service on each node that has any.
-func endpointsByNode(svc *model.Service) map[string]int {
-	counts := map[string]int{}
-	for _, e := range svc.Endpoints {
-		if e.Count > 0 {
-			counts[string(e.Node)] = e.Count
+// summarize counts the unreachable Services or, if there are none, the other problems.
+func (o *overview) summarize() headline {
+	working, broken := map[string]bool{}, map[string]bool{}
+	for _, s := range o.services {
+		if s.Problem == "" {
+			working[s.Name] = true
+		} else {
+			broken[s.Name] = true
 		}
 	}
-	return counts
+	total := len(o.view.Snapshot.Services)
+	if len(broken) > 0 {
+		partly := slices.ContainsFunc(o.services, func(s *service) bool { return working[s.Name] && broken[s.Name] })
+		return headline{Text: describeBroken(len(broken), total, partly), Faulty: true}
+	}
+	text := describeWorking(total, o.view.Cluster.NoSpeakers)
+	problems := countProblems(o.findings)
+	if problems > 0 {
+		text += fmt.Sprintf(", but there %s %s", isOrAre(problems), count(problems, "problem"))
+	}
+	return headline{Text: text, Faulty: problems > 0}
 }
 
-// nodeProblem says in a few words what is wrong with a node or its speaker. It returns "" if nothing is.
-func nodeProblem(v *ctl.View, node model.NodeName) string {
-	if fault := v.Faults[node]; fault.Harmful() {
-		return "fails a health check: " + string(fault.Code)
+// describeBroken returns the headline for unreachable Services. partly means that one of them has an IP that works.
+func describeBroken(broken, total int, partly bool) string {
+	state := "unreachable"
+	if partly {
+		state = "not fully reachable"
 	}
-	return v.WhyStale(node)
+	if total == 1 {
+		return "The Service is " + state
+	}
+	return fmt.Sprintf("%s of %s %s %s", number(broken), count(total, "Service"), isOrAre(broken), state)
+}
+
+func describeWorking(total int, noSpeakers bool) string {
+	state := "reachable"
+	if noSpeakers {
+		state = "assigned an IP"
+	}
+	switch total {
+	case 0:
+		return "There is no Service of type LoadBalancer yet"
+	case 1:
+		return "The Service is " + state
+	}
+	return fmt.Sprintf("All %s are %s", count(total, "Service"), state)
+}
+
+func isOrAre(n int) string {
+	if n == 1 {
+		return "is"
+	}
+	return "are"
+}
+
+// count returns "1 thing" or "1,000 things".
+func count(n int, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return number(n) + " " + thing + "s"
+}
+
+// number formats a count with thousands separators.
+func number(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
+}
+
+// filter returns a new slice with the items to keep.
+func filter[T any](items []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !keep(item) })
 }

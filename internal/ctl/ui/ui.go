@@ -1,51 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui serves the web UI. The page draws an overview, and redraws it after every change:
+// Package ui serves the web UI:
 //
-//	API server --watch--> cluster.Watcher --cluster.Read--> overview --server-sent events--> page/page.js
+//	ctl.View --Show--> overview --the page's query--> screen --JSON, polled--> page/main.js
 //
-// The page is read-only, and is served only to a browser that has the random token in its URL.
+// An overview describes the whole cluster. A screen is the part of it that one browser tab shows, so its size does not
+// depend on the size of the cluster. The page is read-only, and is served only to a browser that has the random token
+// in its URL.
 package ui
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"embed"
 	"encoding/json"
-	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/ctl/explain"
 )
 
 //go:embed page
 var files embed.FS
 
-// Server serves the page for the last View that it was given. It is safe for concurrent use.
+// Server serves the page for the last View that it was given. Call Show or ShowDump before it serves requests. It is
+// safe for concurrent use, but only one goroutine may call Show.
 type Server struct {
 	token string // the secret first element of every path
 	page  http.Handler
 
-	mu      sync.Mutex // guards the fields below
-	view    *ctl.View
-	data    []byte        // the last update, as JSON
-	changed chan struct{} // closed and replaced when data changes
+	mu       sync.Mutex // guards the fields below
+	overview *overview
+	source   source
 }
 
-// update is the server-sent event that the page draws.
+// update is the answer to each poll of the page.
 type update struct {
-	overview
-	// ReadError says why the cluster could not be read again. If it is set, the overview may be out of date.
-	ReadError string `json:"readError"`
+	Freshness freshness `json:"freshness"`
+	// Version identifies the overview. If the page's "have" parameter is the same, Screen is omitted.
+	Version string  `json:"version"`
+	Screen  *screen `json:"screen,omitempty"`
 }
 
 // New returns a server that has nothing to show yet.
@@ -54,32 +54,46 @@ func New() *Server {
 	if err != nil {
 		panic("ui: " + err.Error()) // the directory is embedded above
 	}
-	return &Server{token: rand.Text(), page: http.FileServerFS(page), changed: make(chan struct{})}
+	return &Server{token: rand.Text(), page: http.FileServerFS(page)}
 }
 
 // Path returns the URL path of the page. It contains the token.
 func (s *Server) Path() string { return "/" + s.token + "/" }
 
-// Show sends a view to all open pages, unless they show the same already. If readError is not empty, the pages warn
-// with it that the view may be out of date.
-func (s *Server) Show(v *ctl.View, readError string) error {
-	o, err := newOverview(v)
-	if err != nil {
-		return err
-	}
-	data, err := json.Marshal(update{overview: o, ReadError: readError})
-	if err != nil {
-		return fmt.Errorf("encode the overview: %w", err)
+// Show publishes a view that matched the cluster at the given time. The page is live only for as long as the calls keep
+// coming, so repeat the call, with the same view, while nothing changes.
+func (s *Server) Show(v *ctl.View, at time.Time) error { return s.publish(v, source{at: at}) }
+
+// ShowDump publishes the view of a dump.
+func (s *Server) ShowDump(v *ctl.View) error {
+	return s.publish(v, source{at: v.Cluster.Taken.Time, isDump: true})
+}
+
+// ShowError marks the page as stale until the next Show. It keeps its data.
+func (s *Server) ShowError(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.source.err = err
+}
+
+func (s *Server) publish(v *ctl.View, from source) error {
+	o, _ := s.current()
+	if o == nil || o.view != v {
+		var err error
+		if o, err = newOverview(v, o, from.at); err != nil {
+			return err
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.view = v
-	if !bytes.Equal(data, s.data) {
-		s.data = data
-		close(s.changed)
-		s.changed = make(chan struct{})
-	}
+	s.overview, s.source = o, from
 	return nil
+}
+
+func (s *Server) current() (*overview, source) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.overview, s.source
 }
 
 // Serve answers requests until ctx ends, and then returns nil.
@@ -102,16 +116,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	token, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	token, path, hasSlash := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch {
 	case !s.authorized(r.Host, token):
 		http.Error(w, "Open the URL printed by heraldctl ui.", http.StatusForbidden)
 	case r.Method != http.MethodGet:
 		http.Error(w, "This page is read-only.", http.StatusMethodNotAllowed)
+	case !hasSlash: // the page refers to its files by relative URLs
+		http.Redirect(w, r, s.Path(), http.StatusFound)
 	case path == "updates":
-		s.serveUpdates(w, r)
-	case path == "explain":
-		s.serveExplanation(w, r)
+		s.serveUpdate(w, r)
 	default:
 		http.StripPrefix("/"+token, s.page).ServeHTTP(w, r)
 	}
@@ -125,40 +139,16 @@ func (s *Server) authorized(hostPort, token string) bool {
 	return isLoopback && subtle.ConstantTimeCompare([]byte(token), []byte(s.token)) == 1
 }
 
-// serveUpdates streams the current update and every later one as server-sent events.
-func (s *Server) serveUpdates(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "text/event-stream")
-	for {
-		s.mu.Lock()
-		data := s.data
-		changed := s.changed
-		s.mu.Unlock()
-		if data != nil {
-			fmt.Fprintf(w, "data: %s\n\n", data)
-		}
-		if err := http.NewResponseController(w).Flush(); err != nil {
-			return
-		}
-		select {
-		case <-r.Context().Done():
-			return
-		case <-changed:
-		}
+// serveUpdate answers a poll. Polling, unlike a stream, tells the page when heraldctl stops responding, and does not
+// occupy one of the six connections that a browser allows for all its tabs.
+func (s *Server) serveUpdate(w http.ResponseWriter, r *http.Request) {
+	params := r.URL.Query()
+	o, from := s.current()
+	u := update{Version: strconv.Itoa(o.version)}
+	if params.Get("have") != u.Version {
+		u.Screen = o.screen(params)
 	}
-}
-
-// serveExplanation answers with the output of heraldctl explain service, for the parameter service=NAMESPACE/NAME.
-func (s *Server) serveExplanation(w http.ResponseWriter, r *http.Request) {
-	s.mu.Lock()
-	view := s.view
-	s.mu.Unlock()
-	namespace, name, _ := strings.Cut(r.URL.Query().Get("service"), "/")
-	var text bytes.Buffer
-	if view == nil {
-		text.WriteString("The cluster has not been read yet.")
-	} else if err := explain.Service(&text, view, model.ServiceKey{Namespace: namespace, Name: name}, nil); err != nil {
-		text.WriteString(err.Error())
-	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = text.WriteTo(w) // the browser may be gone
+	u.Freshness = from.freshness(time.Now())
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(u) // the browser may be gone
 }
