@@ -42,7 +42,8 @@ func Routes(v *ctl.View, f Filter) (iter.Seq[Route], error) {
 		return nil, err
 	}
 	return func(yield func(Route) bool) {
-		lister := routeLister{planner: newRoutePlanner(v, relevantServices(v, f)), filter: f, cache: map[string][]Route{}}
+		planner := newRoutePlanner(v, relevantServices(v, f))
+		lister := routeLister{planner: planner, filter: f, cache: map[string][]Route{}}
 		for s := range plannedSessions(v, f) {
 			established := describeSession(v, s.node, &s.Session).State == string(v1alpha1.SessionEstablished)
 			for _, r := range lister.routesOf(s) {
@@ -65,7 +66,9 @@ func relevantServices(v *ctl.View, f Filter) []model.Service {
 		shortest[model.IPv4] = min(shortest[model.IPv4], ad.AggregationLength)
 		shortest[model.IPv6] = min(shortest[model.IPv6], ad.AggregationLengthV6)
 	}
-	widestRoute := func(ip netip.Addr) netip.Prefix { return netip.PrefixFrom(ip, shortest[model.FamilyOf(ip)]).Masked() }
+	widestRoute := func(ip netip.Addr) netip.Prefix {
+		return netip.PrefixFrom(ip, shortest[model.FamilyOf(ip)]).Masked()
+	}
 	selected := map[netip.Prefix]bool{}
 	for i := range v.Snapshot.Services {
 		if svc := &v.Snapshot.Services[i]; f.admitsService(svc.Key) {

@@ -126,7 +126,8 @@ func checkSuccessors(node model.NodeName, switchovers []switchover) error {
 func (d Drain) ownedGroups() (groups []*announce.Group) {
 	for i := range d.view.Announce.Groups {
 		g := &d.view.Announce.Groups[i]
-		if owners, _ := d.view.GroupOwners(g); slices.Contains(owners, string(d.node)) && d.needsSuccessor(g.Addresses) {
+		owners, _ := d.view.GroupOwners(g)
+		if slices.Contains(owners, string(d.node)) && d.needsSuccessor(g.Addresses) {
 			groups = append(groups, g)
 		}
 	}
