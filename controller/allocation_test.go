@@ -5,7 +5,9 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +108,29 @@ func service(name, fromPool string) *corev1.Service {
 		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "198.51.100.1"}}
 	}
 	return s
+}
+
+// The first IP of the pool became free while a write of the second to "stuck" kept failing. If the plan moved "stuck" to
+// the first, "web" would be left to wait for the second.
+func TestWriteInFlightKeepsItsIP(t *testing.T) {
+	t.Parallel()
+	stuck := service("stuck", "")
+	stuck.UID = "1"
+	second := []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	f := &fakeCluster{inFlight: []status.InFlight{{Key: keyOf(stuck), UID: stuck.UID, Version: "1", Addresses: second}}}
+	writes, _ := newController(f).plan(snapshot.Objects{
+		Pools:    []*v1beta1.IPAddressPool{pool("main")},
+		Services: []*corev1.Service{stuck, service("web", "")},
+	}, nil)
+	var got []string
+	for _, w := range writes {
+		if w.ChangesIPs {
+			got = append(got, fmt.Sprint(w.Object.GetName(), " ", w.Addresses))
+		}
+	}
+	if diff := cmp.Diff([]string{"stuck [192.0.2.1]", "web [192.0.2.0]"}, got); diff != "" {
+		t.Errorf("assignments (-want +got):\n%s", diff)
+	}
 }
 
 func TestReconcilePlansAndWrites(t *testing.T) {

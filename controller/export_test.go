@@ -25,6 +25,9 @@ func (m Memory) Update(services []*corev1.Service, now time.Time) []model.Rememb
 	return m.m.update(services, now)
 }
 
+// WithInFlight adds the IPs of the writes in flight to those that are remembered.
+var WithInFlight = withInFlight
+
 // Follow notes the Services that a plan displaces.
 func (m Memory) Follow(services []model.Service, plan *ipam.Result, now time.Time) {
 	m.m.follow(services, plan, now)

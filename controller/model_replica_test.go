@@ -179,13 +179,9 @@ func (r *replica) resolveInFlight(w *world) {
 			r.journal.MarkResolved(e.UID, e.Version)
 			continue
 		}
-		live, ok := w.services.live[e.Key().String()]
-		if ok && e.Targets(live.uid(), live.obj.ResourceVersion) {
-			continue
-		}
-		r.journal.MarkResolved(e.UID, e.Version)
-		if ok && live.uid() == e.UID {
-			r.services.advanceTo(&w.services, live)
+		cached, ok := r.services.objects[e.Key().String()]
+		if !ok || !e.Targets(cached.uid(), cached.obj.ResourceVersion) {
+			r.journal.MarkResolved(e.UID, e.Version)
 		}
 	}
 }
@@ -199,7 +195,7 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	if r.journal != nil {
 		r.resolveInFlight(w)
 		for _, e := range r.journal.InFlight() {
-			open = append(open, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
+			open = append(open, e.InFlight())
 		}
 	}
 	b := &view{
@@ -212,7 +208,7 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	states := r.states.read()
 	r.recordDeletions(w, b.services)
 	objs := b.objects(states)
-	b.remembered = r.memory.Update(objs.Services, w.now)
+	b.remembered = controller.WithInFlight(r.memory.Update(objs.Services, w.now), open, w.now)
 	b.deletions = r.knownDeletions(b.services)
 	snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: heraldNamespace})
 	snap.Remembered = b.remembered

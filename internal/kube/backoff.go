@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -126,9 +127,10 @@ func retryDelay(err error, failures, waiting int) time.Duration {
 }
 
 // due returns the writes that may be sent now, and the shortest wait of the others, or 0 if there are none. It
-// replaces a write that keeps failing by its Fallback.
+// replaces a write that keeps failing by its Fallback. Retries come last, so that they cannot fill every batch.
 func (w *Writer) due(writes []status.Write, now time.Time) (due []status.Write, next time.Duration) {
 	desired := make(map[objectID]bool, len(writes))
+	var retries []status.Write
 	for i := range writes {
 		write := &writes[i]
 		id := idOf(write)
@@ -138,15 +140,21 @@ func (w *Writer) due(writes []status.Write, now time.Time) (due []status.Write, 
 			id = idOf(write)
 			desired[id] = true
 		}
-		if wait := w.remainingWait(id, write, now); wait > 0 {
+		switch wait := w.remainingWait(id, write, now); {
+		case wait > 0:
 			next = Sooner(next, wait)
-		} else {
+		case w.backoffs[id].refused:
+			retries = append(retries, *write)
+		default:
 			due = append(due, *write)
 		}
 	}
+	slices.SortStableFunc(retries, func(a, b status.Write) int { // the one that has been due for longest first
+		return w.backoffs[idOf(&a)].until.Compare(w.backoffs[idOf(&b)].until)
+	})
 	maps.DeleteFunc(w.drifts, func(_ instance, d driftBackoff) bool { return now.Sub(d.until) > 2*driftMax })
 	maps.DeleteFunc(w.backoffs, func(id objectID, b backoff) bool { return !desired[id] && !now.Before(b.until) })
-	return due, next
+	return append(due, retries...), next
 }
 
 // remainingWait returns how long a write has yet to wait. It may be sent now if the result is not positive.

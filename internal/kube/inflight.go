@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -20,9 +21,10 @@ import (
 // The journal is a write-ahead log in a ConfigMap, which only one replica at a time can write. The leader's Writer
 // takes these steps to ensure that an IP is never assigned twice:
 //
-//	commit           before a batch of writes: record those that change IPs in the journal
-//	noteResponse     after each write: remove it from the journal if its outcome is known
-//	ResolveInFlight  before the next plan: read the Services whose writes have an unknown outcome
+//	screen           before a batch of writes: keep the journal small (inflightlimit.go)
+//	commit           then record the writes that change IPs in the journal
+//	noteResponses    after the batch: remove those whose outcome is known
+//	ResolveInFlight  before the next plan: remove those whose outcome the cache shows
 //	InFlight         the writes that may still take effect, which the plan has to allow for
 //	TakeOver         a new leader adopts the writes that the previous one has recorded
 
@@ -56,16 +58,24 @@ func (w *Writer) commit(ctx context.Context, writes []status.Write) error {
 	return err
 }
 
-// noteResponse removes a write from the journal if the response shows that it has taken effect, or never will.
-func (w *Writer) noteResponse(write *status.Write, err error) {
-	if !write.ChangesIPs || w.journal == nil {
+// noteResponses removes the writes of a batch from the journal that have taken effect, or never will.
+func (w *Writer) noteResponses(sent []attempt, unsent []status.Write) {
+	if w.journal == nil {
 		return
 	}
-	switch {
-	case err == nil, apierrors.IsNotFound(err):
-		w.journal.MarkResolved(write.Object.GetUID(), write.Object.GetResourceVersion())
-	case isRefusal(err):
-		w.journal.MarkRefused(write)
+	for _, a := range sent {
+		switch {
+		case !a.ChangesIPs:
+		case a.err == nil, apierrors.IsNotFound(a.err):
+			w.journal.MarkResolved(a.Object.GetUID(), a.Object.GetResourceVersion())
+		case isRefusal(a.err):
+			w.journal.MarkRefused(a.Write)
+		}
+	}
+	for i := range unsent {
+		if unsent[i].ChangesIPs {
+			w.journal.MarkRefused(&unsent[i])
+		}
 	}
 }
 
@@ -87,41 +97,25 @@ func isRefusal(err error) bool {
 func (w *Writer) InFlight() []status.InFlight {
 	var writes []status.InFlight
 	for _, e := range w.journal.InFlight() {
-		writes = append(writes, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
+		writes = append(writes, e.InFlight())
 	}
 	return writes
 }
 
-// ResolveInFlight tries to determine the outcome of each write in flight by reading its Service directly from the API
-// server. The Writer must have a journal. If ResolveInFlight fails, the caller must not plan.
+// ResolveInFlight removes the writes in flight whose outcome the cache shows. It makes no request. The Writer must have
+// a journal, and a new leader's cache must have caught up. If ResolveInFlight fails, the caller must not plan.
 //
-// If the Service is gone or has a new resource version, the write can no longer be applied and is resolved. The next
-// List waits until the cache has that new version. If the version is unchanged, the request may merely be delayed, so
-// the write remains in flight.
+// If the Service is gone or has a new resource version, the write can no longer be applied, and the next plan sees
+// whether it was. Otherwise the request or the cache may merely be delayed, so the write remains in flight.
 func (w *Writer) ResolveInFlight(ctx context.Context) error {
-	entries := w.journal.InFlight()
-	services := make([]corev1.Service, len(entries))
-	errs := make([]error, len(entries))
-	started := w.inParallel(ctx, len(entries), func(i int) {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		errs[i] = w.apiReader.Get(ctx, entries[i].Key(), &services[i])
-	})
-	if started < len(entries) {
-		return ctx.Err()
-	}
-	for i, entry := range entries {
-		svc := &services[i]
-		switch {
-		case apierrors.IsNotFound(errs[i]):
+	for _, entry := range w.journal.InFlight() {
+		var svc corev1.Service
+		err := w.client.Get(ctx, entry.Key(), &svc, client.UnsafeDisableDeepCopy)
+		if client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("check the outcome of a write to Service %s: %w", entry.Key(), err)
+		}
+		if err != nil || !entry.Targets(svc.UID, svc.ResourceVersion) {
 			w.journal.MarkResolved(entry.UID, entry.Version)
-		case errs[i] != nil:
-			return fmt.Errorf("check the outcome of a write to Service %s: %w", entry.Key(), errs[i])
-		case !entry.Targets(svc.UID, svc.ResourceVersion):
-			w.journal.MarkResolved(entry.UID, entry.Version)
-			if svc.UID == entry.UID {
-				w.wrote(svc)
-			}
 		}
 	}
 	return nil

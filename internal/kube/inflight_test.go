@@ -193,18 +193,17 @@ func TestResolveInFlight(t *testing.T) {
 		name   string
 		answer error
 		open   bool   // after the answer
-		live   string // version; empty: gone
+		live   string // version in the cache; empty: gone
 		after  bool   // after ResolveInFlight
-		seen   bool   // the next Read waits for the live object
 	}{
 		{name: "answered", live: "2"},
 		{name: "refused", answer: invalid, live: "1"},
 		{name: "gone", answer: apierrors.NewNotFound(schema.GroupResource{}, "a")},
-		{name: "timeout, carried out", answer: context.DeadlineExceeded, open: true, live: "2", seen: true},
+		{name: "timeout, carried out", answer: context.DeadlineExceeded, open: true, live: "2"},
 		{name: "timeout, not carried out so far", answer: context.DeadlineExceeded, open: true, live: "1", after: true},
 		{name: "timeout, and deleted", answer: context.DeadlineExceeded, open: true},
 		{name: "error of the server", answer: status500, open: true, live: "1", after: true},
-		{name: "conflict, perhaps with itself", answer: conflict, open: true, live: "2", seen: true},
+		{name: "conflict, perhaps with itself", answer: conflict, open: true, live: "2"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -215,10 +214,9 @@ func TestResolveInFlight(t *testing.T) {
 			if got := len(f.InFlight()) > 0; got != tt.open {
 				t.Fatalf("in flight: %v, want %v", inFlight(f.Writer), tt.open)
 			}
-			f.written = nil
-			f.api.setFail("get", errors.New("no connection"))
+			f.api.setFail("get", &NotSyncedError{})
 			if err := f.ResolveInFlight(t.Context()); (err != nil) != tt.open {
-				t.Errorf("resolve without a connection: %v", err)
+				t.Errorf("resolve without a cache: %v", err)
 			}
 			f.api.setFail("get", nil)
 			f.api.live = tt.live
@@ -227,9 +225,6 @@ func TestResolveInFlight(t *testing.T) {
 			}
 			if got := len(f.InFlight()) > 0; got != tt.after {
 				t.Errorf("in flight after resolving: %v, want %v", inFlight(f.Writer), tt.after)
-			}
-			if got := len(f.written) > 0; got != tt.seen {
-				t.Errorf("noted %v, want %v", f.written, tt.seen)
 			}
 		})
 	}

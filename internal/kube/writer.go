@@ -8,10 +8,11 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -51,9 +52,8 @@ var errPruned = errors.New("the API server pruned the patch")
 // Writer sends status.Writes to the API server, and backs off for objects whose writes fail (backoff.go). It is not
 // safe for concurrent use.
 type Writer struct {
+	// client reads Services from the cache.
 	client client.Client
-	// apiReader reads from the API server directly.
-	apiReader client.Reader
 	// wrote is called with each object that the Writer has written; see Cache.noteWrite.
 	wrote   func(client.Object)
 	events  record.EventRecorder
@@ -88,7 +88,6 @@ func NewWriter(c client.Client, cache *Cache, o WriterOptions) *Writer {
 	}
 	return &Writer{
 		client:      c,
-		apiReader:   cache.apiReader,
 		wrote:       cache.noteWrite,
 		events:      o.Events,
 		metrics:     o.Metrics,
@@ -123,27 +122,23 @@ func (w *Writer) Apply(ctx context.Context, writes []status.Write) Outcome {
 	if ctx.Err() != nil {
 		return Outcome{}
 	}
-	batch, next := w.due(writes, time.Now())
-	if len(batch) > maxBatch {
-		batch = batch[:maxBatch]
-		next = time.Nanosecond // at once; 0 would mean never
-	}
+	due, next := w.due(writes, time.Now())
+	batch, failed := w.screen(ctx, due[:min(len(due), maxBatch)])
 	journalErr := w.commit(ctx, batch)
 	if errors.Is(journalErr, journal.ErrLost) {
 		return Outcome{Err: journalErr}
 	}
-
-	results := make([]error, len(batch))
-	started := w.inParallel(ctx, len(batch), func(i int) {
-		if journalErr != nil && batch[i].ChangesIPs {
-			results[i] = journalErr // it is not recorded, so it must not be sent
-			return
+	sent := w.attemptAll(ctx, batch, func(ctx context.Context, write *status.Write) error {
+		if journalErr != nil && write.ChangesIPs {
+			return journalErr // it is not recorded, so it must not be sent
 		}
-		results[i] = w.send(ctx, &batch[i])
+		return w.send(ctx, write)
 	})
-	batch = batch[:started]
 
-	out := w.noteResults(batch, results)
+	out := w.noteResults(slices.Concat(sent, failed))
+	if len(sent)+len(failed) < len(due) {
+		next = time.Nanosecond // at once; 0 would mean never
+	}
 	out.RequeueAfter = Sooner(out.RequeueAfter, next)
 	if journalErr != nil {
 		out.Err = journalErr
@@ -152,9 +147,7 @@ func (w *Writer) Apply(ctx context.Context, writes []status.Write) Outcome {
 		out.RequeueAfter = Sooner(out.RequeueAfter, retryMax)
 		return out
 	}
-	for i := range batch {
-		w.noteResponse(&batch[i], results[i])
-	}
+	w.noteResponses(sent, batch[len(sent):])
 	return out
 }
 
@@ -166,23 +159,37 @@ func Sooner(a, b time.Duration) time.Duration {
 	return a
 }
 
-// inParallel calls do with 0 to n-1, at most w.concurrency at a time, and starts no more calls once ctx has ended. It
-// waits for the calls that it has started, and returns their number.
-func (w *Writer) inParallel(ctx context.Context, n int, do func(i int)) (started int) {
-	var g errgroup.Group
-	g.SetLimit(w.concurrency)
-	for i := range n {
-		if ctx.Err() != nil {
+// attempt is a write and its result.
+type attempt struct {
+	*status.Write
+	err error
+}
+
+// attemptAll calls try for the writes in order, at most w.concurrency at a time, and returns the results of the calls
+// that it has started. It starts no more once ctx has ended, or after requestTimeout: requests that hang must not keep
+// the next plan waiting for minutes.
+func (w *Writer) attemptAll(
+	ctx context.Context, writes []status.Write, try func(context.Context, *status.Write) error,
+) []attempt {
+	deadline := time.Now().Add(requestTimeout)
+	attempts := make([]attempt, len(writes))
+	running := make(chan struct{}, w.concurrency)
+	var wg sync.WaitGroup
+	started := 0
+	for ; started < len(writes); started++ {
+		running <- struct{}{}
+		if ctx.Err() != nil || !time.Now().Before(deadline) {
 			break
 		}
-		g.Go(func() error {
-			do(i)
-			return nil
+		a := &attempts[started]
+		a.Write = &writes[started]
+		wg.Go(func() {
+			a.err = try(ctx, a.Write)
+			<-running
 		})
-		started++
 	}
-	_ = g.Wait() // the calls return no errors
-	return started
+	wg.Wait()
+	return attempts[:started]
 }
 
 // send makes the requests of one write, and records its events if they succeed.
@@ -243,13 +250,12 @@ func (w *Writer) patch(ctx context.Context, obj client.Object, write *status.Wri
 }
 
 // noteResults updates the backoffs and metrics with the result of each write, logs failures, and returns the totals.
-func (w *Writer) noteResults(writes []status.Write, results []error) Outcome {
+func (w *Writer) noteResults(attempts []attempt) Outcome {
 	now := time.Now()
 	var out Outcome
-	for i := range writes {
-		write := &writes[i]
+	for _, a := range attempts {
+		write, err := a.Write, a.err
 		id := idOf(write)
-		err := results[i]
 		switch {
 		case err == nil:
 			out.Written++

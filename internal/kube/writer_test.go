@@ -125,7 +125,7 @@ type writerFixture struct {
 func testWriter(api *fakeAPI) *writerFixture {
 	f := &writerFixture{api: api, events: record.NewFakeRecorder(1000)}
 	var mu sync.Mutex // guards written
-	f.Writer = NewWriter(api, &Cache{apiReader: api}, WriterOptions{
+	f.Writer = NewWriter(api, &Cache{}, WriterOptions{
 		Events:  f.events,
 		Metrics: telemetry.NewControllerMetrics(nil).Client,
 		Log:     slog.New(slog.DiscardHandler),

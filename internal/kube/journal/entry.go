@@ -70,6 +70,12 @@ func (e *Entry) Key() types.NamespacedName {
 	return types.NamespacedName{Namespace: e.Namespace, Name: e.Name}
 }
 
+// InFlight returns the entry in the form that a plan takes into account.
+func (e *Entry) InFlight() status.InFlight {
+	key := model.ServiceKey{Namespace: e.Namespace, Name: e.Name}
+	return status.InFlight{Key: key, UID: e.UID, Version: e.Version, Addresses: e.Addresses}
+}
+
 // merge returns the old entries followed by the added ones. An added entry that is the same write as an old one is
 // not listed again, but marks that one as repeated.
 func merge(old, added []Entry) []Entry {

@@ -127,8 +127,9 @@ func (j *Journal) MarkResolved(uid types.UID, version string) {
 	j.inFlight = slices.DeleteFunc(j.inFlight, func(e Entry) bool { return e.Targets(uid, version) })
 }
 
-// MarkRefused removes a write of the last Commit from InFlight, because the API server has definitively rejected it.
-// Earlier writes to the same version of the Service may still be applied, so they remain. It makes no request.
+// MarkRefused removes a write of the last Commit from InFlight, because the API server has definitively rejected it,
+// or it was never sent. Earlier writes to the same version of the Service may still be applied, so they remain. It
+// makes no request.
 func (j *Journal) MarkRefused(w *status.Write) {
 	refused := entryOf(w)
 	j.inFlight = slices.DeleteFunc(j.inFlight, func(e Entry) bool { return e.sameWrite(refused) && !e.repeated })

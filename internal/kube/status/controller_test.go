@@ -599,7 +599,7 @@ func TestRevokesFirst(t *testing.T) {
 	}
 }
 
-// A Service that an edit evicts from a shared IP gets a warning. One that removes its sharing key has asked for that.
+// A Service that an edit evicts from a shared IP gets a warning.
 func TestEvictionEvent(t *testing.T) {
 	t.Parallel()
 	sharer := func(name string, port int32) *corev1.Service {

@@ -5,6 +5,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -20,14 +21,26 @@ import (
 // InFlight is a write to a Service whose outcome is unknown. It may have failed, or the API server may still apply it
 // for as long as the Service has the resource version that the write names.
 type InFlight struct {
+	Key       model.ServiceKey
 	UID       types.UID
 	Version   string       // the resource version
 	Addresses []netip.Addr // the IPs that the Service has if the write is applied
 }
 
-// targets reports whether the write is to this version of a Service.
-func (f InFlight) targets(svc *corev1.Service) bool {
-	return f.UID == svc.UID && f.Version == svc.ResourceVersion
+// inFlightIndex contains the writes in flight by the UID of their Service.
+type inFlightIndex map[types.UID][]InFlight
+
+func indexInFlight(writes []InFlight) inFlightIndex {
+	index := inFlightIndex{}
+	for _, f := range writes {
+		index[f.UID] = append(index[f.UID], f)
+	}
+	return index
+}
+
+// targeting returns the writes to this version of a Service.
+func (x inFlightIndex) targeting(svc *corev1.Service) []InFlight {
+	return slices.DeleteFunc(slices.Clone(x[svc.UID]), func(f InFlight) bool { return f.Version != svc.ResourceVersion })
 }
 
 // deferAssignments removes the IPs that cannot safely be assigned yet from the decisions.
@@ -41,7 +54,7 @@ func (f InFlight) targets(svc *corev1.Service) bool {
 //
 // An assignment is also deferred if a write in flight may give the IP to another Service, or if the namespace must
 // first release other IPs to stay within its quota.
-func deferAssignments(changes []change, inFlight []InFlight, limits *quotas) {
+func deferAssignments(changes []change, inFlight inFlightIndex, limits *quotas) {
 	if !slices.ContainsFunc(changes, func(c change) bool { return len(c.Added) > 0 }) {
 		return
 	}
@@ -55,17 +68,19 @@ func deferAssignments(changes []change, inFlight []InFlight, limits *quotas) {
 // The zero key stands for a Service that is not in the snapshot.
 type busyIPs map[netip.Addr][]model.ServiceKey
 
-func findBusyIPs(changes []change, inFlight []InFlight) busyIPs {
+func findBusyIPs(changes []change, inFlight inFlightIndex) busyIPs {
 	busy := busyIPs{}
+	unknown := maps.Clone(inFlight) // the writes to Services that are not in the snapshot
 	for _, c := range changes {
 		busy.add(c.Decision, snapshot.Assigned(c.svc))
+		for _, f := range c.inFlight {
+			busy.add(c.Decision, f.Addresses)
+		}
+		delete(unknown, c.svc.UID)
 	}
-	for _, f := range inFlight {
-		i := slices.IndexFunc(changes, func(c change) bool { return c.svc.UID == f.UID })
-		if i < 0 { // The Service is not in the snapshot, so nothing is known about it.
+	for _, writes := range unknown { // in any order
+		for _, f := range writes {
 			busy.add(&ipam.Decision{}, f.Addresses)
-		} else if f.Version == changes[i].svc.ResourceVersion {
-			busy.add(changes[i].Decision, f.Addresses)
 		}
 	}
 	return busy

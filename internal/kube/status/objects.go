@@ -43,10 +43,11 @@ type ControllerOptions struct {
 // Controller returns the writes that apply the plan and publish the problems. They are ordered by kind: Services,
 // IPReservations, configuration objects, and finally the controller's ConfigurationState.
 func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Problem, opt ControllerOptions) []Write {
-	changes := pendingChanges(o, plan.Services, len(opt.InFlight) > 0)
+	inFlight := indexInFlight(opt.InFlight)
+	changes := pendingChanges(o, plan.Services, inFlight)
 	limits := newQuotas(o, plan, changes, opt)
-	deferAssignments(changes, opt.InFlight, limits)
-	out := serviceWrites(changes, opt)
+	deferAssignments(changes, inFlight, limits)
+	out := serviceWrites(changes, opt.Now)
 	for _, svc := range o.Services {
 		if w, needed := release(svc); needed {
 			out = append(out, w)

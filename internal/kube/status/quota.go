@@ -66,7 +66,7 @@ func newQuotas(o snapshot.Objects, plan ipam.Result, changes []change, opt Contr
 			q.addPlanned(h.Key.Namespace, held.Address)
 		}
 	}
-	q.addCurrent(changes, o.Reservations, opt.InFlight)
+	q.addCurrent(changes, o.Reservations)
 	return q
 }
 
@@ -94,13 +94,11 @@ func (q *quotas) addPlanned(namespace string, ips ...netip.Addr) {
 }
 
 // addCurrent records the IPs that Services and IPReservations have, or may still get from a write in flight.
-func (q *quotas) addCurrent(changes []change, reservations []*v1alpha1.IPReservation, inFlight []InFlight) {
+func (q *quotas) addCurrent(changes []change, reservations []*v1alpha1.IPReservation) {
 	for _, c := range changes {
 		q.addLeaving(c.svc, snapshot.Assigned(c.svc))
-		for _, f := range inFlight {
-			if f.targets(c.svc) {
-				q.addLeaving(c.svc, f.Addresses)
-			}
+		for _, f := range c.inFlight {
+			q.addLeaving(c.svc, f.Addresses)
 		}
 	}
 	for _, r := range reservations {

@@ -30,15 +30,16 @@ type change struct {
 	*ipam.Decision
 	// hosts maps each of the decision's IPs that is a node's own address to that node; see snapshot.Record.Hosts.
 	hosts map[netip.Addr]snapshot.Host
+	// inFlight are the writes that may still take effect on this version of the Service.
+	inFlight []InFlight
 }
 
 // serviceWrites returns the writes that carry out the plan. Those that revoke IPs come first, then the others, oldest
 // Service first.
-func serviceWrites(changes []change, opt ControllerOptions) []Write {
+func serviceWrites(changes []change, now time.Time) []Write {
 	var revoking, others []Write
 	for _, c := range changes {
-		force := slices.ContainsFunc(opt.InFlight, func(f InFlight) bool { return f.targets(c.svc) })
-		w, needed := serviceWrite(c, opt.Now, force)
+		w, needed := serviceWrite(c, now)
 		if !needed {
 			continue
 		}
@@ -54,8 +55,8 @@ func serviceWrites(changes []change, opt ControllerOptions) []Write {
 	return append(revoking, others...)
 }
 
-// pendingChanges pairs decisions with their Services. Unless all is set, it omits those that are up to date.
-func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change {
+// pendingChanges pairs decisions with their Services. It omits those that are up to date, and have no write in flight.
+func pendingChanges(o snapshot.Objects, plan []ipam.Decision, inFlight inFlightIndex) []change {
 	byKey := make(map[model.ServiceKey]*corev1.Service, len(o.Services))
 	for _, svc := range o.Services {
 		byKey[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
@@ -70,8 +71,8 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 		}
 		record := snapshot.RecordOf(svc)
 		hosts := index.Hosts(d.Addresses, record)
-		if all || !upToDate(svc, record, d) || !maps.Equal(hosts, record.Hosts) {
-			changes = append(changes, change{svc: svc, Decision: d, hosts: hosts})
+		if inFlight[svc.UID] != nil || !upToDate(svc, record, d) || !maps.Equal(hosts, record.Hosts) {
+			changes = append(changes, change{svc: svc, Decision: d, hosts: hosts, inFlight: inFlight.targeting(svc)})
 		}
 	}
 	return changes
@@ -96,9 +97,9 @@ func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) boo
 
 // serviceWrite returns the write that applies a decision to a Service, and whether it is needed.
 //
-// force means that an earlier write to this resource version is still in flight. If there is nothing else to change,
+// An earlier write to this resource version may still be in flight. If there is nothing else to change,
 // serviceWrite then bumps a timestamp, because the new resource version prevents the earlier write from being applied.
-func serviceWrite(pending change, now time.Time, force bool) (Write, bool) {
+func serviceWrite(pending change, now time.Time) (Write, bool) {
 	svc := pending.svc
 	d := pending.Decision
 	revocation, revokes := revoke(svc, d)
@@ -116,7 +117,7 @@ func serviceWrite(pending change, now time.Time, force bool) (Write, bool) {
 	next := withDecision(svc, d, now)
 	setHosts(next, pending.hosts, now)
 	w, needed := servicePatch(svc, next)
-	if !needed && force {
+	if !needed && len(pending.inFlight) > 0 {
 		c := meta.FindStatusCondition(next.Status.Conditions, api.ConditionAllocated)
 		c.LastTransitionTime = metav1.NewTime(c.LastTransitionTime.Add(time.Second))
 		w, needed = servicePatch(svc, next)
