@@ -92,7 +92,7 @@ func annotated(pairs ...string) func(*corev1.Service) {
 }
 
 // endpoint of a slice: r ready, t terminating but serving, n not ready, d
-// terminating and no longer serving.
+// terminating and no longer serving, u terminating without a serving condition.
 func endpointOf(kind byte, address, node string) discoveryv1.Endpoint {
 	yes := true
 	no := false
@@ -105,6 +105,8 @@ func endpointOf(kind byte, address, node string) discoveryv1.Endpoint {
 		e.Conditions = discoveryv1.EndpointConditions{Ready: &yes, Serving: &yes, Terminating: &no}
 	case 't':
 		e.Conditions = discoveryv1.EndpointConditions{Ready: &no, Serving: &yes, Terminating: &yes}
+	case 'u':
+		e.Conditions = discoveryv1.EndpointConditions{Ready: &no, Terminating: &yes}
 	case 'n':
 		e.Conditions = discoveryv1.EndpointConditions{Ready: &no, Serving: &no, Terminating: &no}
 	case 'd':

@@ -309,6 +309,9 @@ func TestEndpoints(t *testing.T) {
 		{"none ready: those that serve while they terminate", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('n', "10.1.0.1", "n1"), ep('t', "10.1.0.2", "n2"), ep('d', "10.1.0.3", "n3")),
 		}, []model.NodeEndpoints{{Node: "n2", Count: 1}}},
+		{"an absent serving condition means true", []*discoveryv1.EndpointSlice{
+			slice("web", v4, ep('u', "10.1.0.1", "n1"), ep('d', "10.1.0.2", "n2")),
+		}, []model.NodeEndpoints{{Node: "n1", Count: 1}}},
 		{"unknown conditions mean ready", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('?', "10.1.0.1", "n1")),
 		}, []model.NodeEndpoints{{Node: "n1", Count: 1}}},
