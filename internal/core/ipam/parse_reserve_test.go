@@ -78,6 +78,8 @@ func reservationOption(r *model.Reservation, key, value string) (err error) {
 		r.Services = strings.Split(value, ",")
 	case "with":
 		r.ServiceSelectors = append(r.ServiceSelectors, parseSelector(value))
+	case "invalidnames":
+		r.InvalidNames = strings.ReplaceAll(value, "_", " ")
 	case "invalid":
 		r.Invalid = strings.ReplaceAll(value, "_", " ")
 	default:

@@ -41,6 +41,9 @@ func (p *planner) reservationStatus(r *reservation) Holding {
 		}
 		out.Addresses = append(out.Addresses, held)
 	}
+	if r.InvalidNames != "" {
+		problems = append(problems, because(reason.InvalidName, r.InvalidNames))
+	}
 	code := reason.ObjectValid
 	if len(problems) > 0 {
 		code = problems[0].Code

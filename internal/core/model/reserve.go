@@ -92,6 +92,8 @@ type Reservation struct {
 	// Invalid, if not empty, says why the object is malformed. The reservation then keeps
 	// the IPs that it holds, and gets no new ones.
 	Invalid string
+	// InvalidNames, if not empty, is a warning about entries of Services that no Service can have as its name.
+	InvalidNames string `json:",omitempty"`
 }
 
 // HeldAddress is an IP that a reservation holds.

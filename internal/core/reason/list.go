@@ -133,6 +133,7 @@ const (
 	ReservedByOther    Code = "ReservedByOther"
 	UsedByOther        Code = "UsedByOtherNamespace"
 	MissingTarget      Code = "MissingTarget"
+	InvalidName        Code = "InvalidName"
 	NoNodeSelected     Code = "NoNodeSelected"
 	NoInterfaceFound   Code = "NoInterfaceFound"
 	OutsideNodeSubnets Code = "OutsideNodeSubnets"
@@ -649,6 +650,11 @@ func objectReasons() []Info {
 			Code: NoNodeSelected, Subject: Object, Good: true,
 			Meaning: "The advertisement selects no node.",
 			Fix:     "Fix nodeSelectors, or label a node.",
+		},
+		{
+			Code: InvalidName, Subject: Object, Good: true,
+			Meaning: "A field has a name that no namespace, Service, Secret, interface or label can have.",
+			Fix:     "Fix the name. Each entry is one exact name, without wildcards.",
 		},
 		{
 			Code: NoInterfaceFound, Subject: Object,

@@ -89,9 +89,9 @@ func (e *explanation) adviseFor(code reason.Code) {
 
 // adviseOnInvalid adds a fix for each invalid object of the given kinds.
 func (e *explanation) adviseOnInvalid(kinds ...string) {
+	matchesNothing := []reason.Code{reason.MissingTarget, reason.InvalidName, reason.NoNodeSelected}
 	for _, p := range e.view.Problems {
-		matchesNothing := p.Reason.Code == reason.MissingTarget || p.Reason.Code == reason.NoNodeSelected
-		if slices.Contains(kinds, p.Kind) && (matchesNothing || !p.Reason.Good()) {
+		if slices.Contains(kinds, p.Kind) && (slices.Contains(matchesNothing, p.Reason.Code) || !p.Reason.Good()) {
 			e.advise(objectFix(p))
 		}
 	}

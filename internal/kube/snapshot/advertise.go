@@ -109,6 +109,7 @@ func (v *validator) l2Advertisement(
 	}, pools)
 	ad.Gateways[model.IPv4] = v.gateway("spec.gateway", spec.Gateway, model.IPv4)
 	ad.Gateways[model.IPv6] = v.gateway("spec.gatewayV6", spec.GatewayV6, model.IPv6)
+	v.checkNames("spec.interfaces", spec.Interfaces, interfaceSyntax())
 	if len(spec.Interfaces) > 0 { // nil means all interfaces
 		ad.Interfaces = sorted.Set(spec.Interfaces)
 	}

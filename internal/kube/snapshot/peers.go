@@ -139,11 +139,12 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 		p.FromNode = model.FromNode{
 			Address:       v.nodeAddress("peerAddress", from.PeerAddress),
 			SourceAddress: v.nodeAddress("sourceAddress", from.SourceAddress),
-			MyASN:         nodeASN(from.MyASN),
-			PeerASN:       nodeASN(from.PeerASN),
+			MyASN:         v.nodeASN("myASN", from.MyASN),
+			PeerASN:       v.nodeASN("peerASN", from.PeerASN),
 		}
 	}
 	v.checkPeerAddresses(spec, &p)
+	v.checkPeerNames(spec)
 	return p
 }
 
@@ -184,14 +185,16 @@ func (v *validator) nodeAddress(field string, spec *v1beta1.AddressFromNode) mod
 	if spec == nil {
 		return model.NodeValue{}
 	}
+	v.checkName("spec.fromNode."+field+".key", spec.Key, keySyntax())
 	return model.NodeValue{Key: spec.Key, Within: v.subnets("spec.fromNode."+field+".within", spec.Within)}
 }
 
 // nodeASN is like nodeAddress, for an AS number.
-func nodeASN(spec *v1beta1.ASNFromNode) model.NodeValue {
+func (v *validator) nodeASN(field string, spec *v1beta1.ASNFromNode) model.NodeValue {
 	if spec == nil {
 		return model.NodeValue{}
 	}
+	v.checkName("spec.fromNode."+field+".key", spec.Key, keySyntax())
 	return model.NodeValue{Key: spec.Key, Min: spec.Min, Max: spec.Max}
 }
 

@@ -97,6 +97,7 @@ func (v *validator) pool(obj *v1beta1.IPAddressPool, spec *v1beta1.IPAddressPool
 	}
 	slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
 	if to := spec.AllocateTo; to != nil {
+		v.checkNames("spec.serviceAllocation.namespaces", to.Namespaces, dnsLabelSyntax("namespace"))
 		p.Pin = &model.Pin{
 			Priority:           to.Priority,
 			Namespaces:         sorted.Set(to.Namespaces),

@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
@@ -21,10 +22,11 @@ import (
 func (v *validator) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
 	var out []model.Quota
 	for i := range in {
-		field := fmt.Sprintf("spec.quotas[%d].namespaceSelectors", i)
+		field := fmt.Sprintf("spec.quotas[%d]", i)
+		v.checkNames(field+".namespaces", in[i].Namespaces, dnsLabelSyntax("namespace"))
 		out = append(out, model.Quota{
 			Namespaces:         sorted.Set(in[i].Namespaces),
-			NamespaceSelectors: v.selectors(field, in[i].NamespaceSelectors),
+			NamespaceSelectors: v.selectors(field+".namespaceSelectors", in[i].NamespaceSelectors),
 			IPv4:               int64(ptr.Deref(in[i].IPv4, model.NoLimit)),
 			IPv6:               int64(ptr.Deref(in[i].IPv6, model.NoLimit)),
 		})
@@ -62,15 +64,21 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 			r.Addresses = append(r.Addresses, a)
 		}
 	}
-	// Collect the selector errors in a separate builder. Only their text is used, so the kind can be empty.
+	// Collect the problems in a separate builder. Only their text is used, so the kind can be empty.
 	var scratch builder
 	v := scratch.newValidator("", obj)
 	r.ServiceSelectors = v.selectors("spec.serviceSelectors", obj.Spec.ServiceSelectors)
-	var problems []string
+	v.checkNames("spec.services", obj.Spec.Services, dnsLabelSyntax("Service"))
+	var errs, invalidNames []string
 	for _, p := range scratch.problems {
-		problems = append(problems, p.Reason.Text)
+		if p.Reason.Code == reason.InvalidName {
+			invalidNames = append(invalidNames, p.Reason.Text)
+		} else {
+			errs = append(errs, p.Reason.Text)
+		}
 	}
-	r.Invalid = strings.Join(problems, "; ")
+	r.Invalid = strings.Join(errs, "; ")
+	r.InvalidNames = strings.Join(invalidNames, "; ")
 	r.Held = heldAddresses(obj)
 	return r
 }
