@@ -54,7 +54,7 @@ type IPReservationSpec struct {
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=45
-	// +kubebuilder:validation:items:XValidation:rule="isIP(self)",messageExpression="'addresses: \"' + self + '\" is not an IP address: use the form 192.0.2.10 or 2001:db8::10, without a prefix length'"
+	// +kubebuilder:validation:items:XValidation:rule="isIP(self)",messageExpression="@reservedAddressMessage"
 	Addresses []string `json:"addresses,omitempty"`
 
 	// pool is the name of the IPAddressPool from which Herald picks the addresses to reserve. It requires ipv4, ipv6 or

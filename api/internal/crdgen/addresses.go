@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/heraldlb/herald/api"
 )
 
 // overlapLimit is the largest number of ranges in a pool that the CEL rule checks for overlaps. Comparing all pairs is
@@ -13,7 +15,10 @@ import (
 // thirds of that budget. The controller checks larger pools, and reports overlaps in the Valid condition.
 const overlapLimit = 150
 
-// The rules of spec.addresses of IPAddressPool. CEL has no order on addresses
+// Messages quote trimmed text, because a YAML block scalar ends with a line break. The API server discards a message
+// that has one, and shows the rule instead.
+
+// The rules of spec.addresses of IPAddressPool and IPReservation. CEL has no order on addresses
 // and no numbers of 128 bits, so an address becomes two unsigned ones and its
 // family; IPv4 is first put into IPv6 as RFC 6052 does it:
 //
@@ -25,29 +30,42 @@ const overlapLimit = 150
 func addressRules() map[string]string {
 	return map[string]string{
 		"addressSyntax": valid("self"),
-		"addressSyntaxMessage": `'addresses: "' + self + '" is neither a prefix nor a range: write ' + ` +
+		"addressSyntaxMessage": typoMessages("self.trim()") +
+			`'addresses: "' + self.trim() + '" is neither a prefix nor a range: write ' + ` +
 			`(isIP(self.trim()) ? self.trim() + (self.contains(':') ? '/128' : '/32') + ' for one address' : ` +
 			`'it like 192.0.2.0/24 or 192.0.2.10-192.0.2.20')`,
+		"reservedAddressMessage": typoMessages("self") + `'addresses: "' + self + '" is not an IP address: ` +
+			`use the form 192.0.2.10 or 2001:db8::10, without a prefix length'`,
 
 		"addressFamily": fmt.Sprintf("!self.contains('-') || !%s || ip(%s).family() == ip(%s).family()",
 			valid("self"), part("self", 0), part("self", 1)),
-		"addressFamilyMessage": `'addresses: "' + self + '" starts and ends in different families: ` +
+		"addressFamilyMessage": `'addresses: "' + self.trim() + '" starts and ends in different families: ` +
 			`write one range of IPv4 and one of IPv6'`,
 
 		"addressOrder": fmt.Sprintf("!self.contains('-') || !%s || %s.all(f, %s.all(l, %s))",
 			valid("self"), number(part("self", 0)), number(part("self", 1)), lessOrEqual("f", "l")),
 		"addressOrderMessage": fmt.Sprintf(
-			`'addresses: "' + self + '" ends before it starts: write it as ' + %s + '-' + %s`,
+			`'addresses: "' + self.trim() + '" ends before it starts: write it as ' + %s + '-' + %s`,
 			part("self", 1), part("self", 0)),
 
 		"addressOverlap": fmt.Sprintf("size(self) > %d || !self.all(a, %s) || ", overlapLimit, valid("a")) +
 			bounds(fmt.Sprintf("%s.all(i, i >= size(s) || %s)", indexes(), alone("i"))),
 		"addressOverlapMessage": bounds(fmt.Sprintf("[%s.filter(i, i < size(s) && !%s)[0]]", indexes(), alone("i")) +
-			`.map(i, 'addresses: "' + self[i] + '" overlaps with "' + ` +
-			fmt.Sprintf("self[%s.filter(j, j < size(s) && j != i && s[j][2] == s[i][2] && %s && %s)[0]]",
+			`.map(i, 'addresses: "' + self[i].trim() + '" overlaps with "' + ` +
+			fmt.Sprintf("self[%s.filter(j, j < size(s) && j != i && s[j][2] == s[i][2] && %s && %s)[0]].trim()",
 				indexes(), lessOrEqual("s[i]", "s[j]"), lessOrEqual("s[j]", "e[i]")) +
 			` + '": remove one of them, or change them so that no address is in both')[0]`),
 	}
+}
+
+// typoMessages returns the start of a CEL conditional, with a message for each api.AddressTypo in the text x. The
+// message for other mistakes must follow.
+func typoMessages(x string) string {
+	var b strings.Builder
+	for _, typo := range api.AddressTypos() {
+		fmt.Fprintf(&b, "%s.matches(r'%s') ? 'addresses: this entry %s' : ", x, typo.Pattern, typo.Problem)
+	}
+	return b.String()
 }
 
 // valid returns a CEL expression: whether a is a prefix, or a range of two addresses.

@@ -106,7 +106,7 @@ func parseIPList(text string) ([]netip.Addr, error) {
 	for _, part := range splitList(text) {
 		ip, err := netip.ParseAddr(part)
 		if err != nil || ip.Zone() != "" {
-			return nil, fmt.Errorf("contains %q, which is not an IP address", part)
+			return nil, fmt.Errorf("contains %q, which %s", part, cmp.Or(addressTypo(part), "is not an IP address"))
 		}
 		if !slices.Contains(out, ip.Unmap()) {
 			out = append(out, ip.Unmap())

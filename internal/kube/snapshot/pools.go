@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -143,15 +144,16 @@ func (v *validator) staticRanges(addresses []string, claimed *rangeClaims) []mod
 }
 
 // ParseRange parses an entry of spec.addresses: a CIDR, whose host bits are ignored, or a first and a last IP with a
-// dash between them. The error is general, because the CRD's validation already says in detail what is wrong.
+// dash between them. The error names only the mistakes that are hard to see.
 func ParseRange(text string) (model.Range, error) {
-	text = strings.Join(strings.Fields(text), "")
-	r, _ := netipx.ParseIPRange(text)
-	if p, err := netip.ParsePrefix(text); err == nil {
+	compact := strings.Join(strings.Fields(text), "")
+	r, _ := netipx.ParseIPRange(compact)
+	if p, err := netip.ParsePrefix(compact); err == nil {
 		r = netipx.RangeOfPrefix(p)
 	}
 	if !r.IsValid() || r.From().Is4In6() || r.To().Is4In6() {
-		return model.Range{}, errors.New("it is neither a CIDR nor a range: use " + rangeExamples)
+		problem := cmp.Or(addressTypo(text), "is neither a CIDR nor a range: use "+rangeExamples)
+		return model.Range{}, errors.New("it " + problem)
 	}
 	return model.Range{From: r.From(), To: r.To()}, nil
 }

@@ -22,6 +22,11 @@ func TestParseRange(t *testing.T) {
 	t.Parallel()
 	const neither = "it is neither a CIDR nor a range: use a CIDR such as 192.0.2.0/24 or a range such as " +
 		"192.0.2.10-192.0.2.20"
+	const (
+		several     = "it has several values: make each one a separate list item"
+		invisible   = "it has an invisible or non-ASCII character: retype it instead of pasting it"
+		leadingZero = "it has a number with a leading zero: remove the zero"
+	)
 	tests := []struct{ in, want, err string }{
 		{in: "192.0.2.0/24", want: "192.0.2.0-192.0.2.255"},
 		{in: "192.168.2.130/28", want: "192.168.2.128-192.168.2.143"},
@@ -36,6 +41,20 @@ func TestParseRange(t *testing.T) {
 		{in: "192.0.2.1", err: neither},
 		{in: "192.0.2.0/33", err: neither},
 		{in: "a-b", err: neither},
+		{in: "no range at all", err: neither},
+		{in: "192.0.2.100 - 192.0.2.0", err: neither},
+		{in: "2001:0db8::0010", err: neither},
+		{in: "192.0.2.0/31\n", want: "192.0.2.0-192.0.2.1"},
+		{in: "10.0.0.0/28\n10.0.1.0/28\n", err: several},
+		{in: "- 10.0.0.0/28\n- 10.0.1.0/28", err: several},
+		{in: "10.0.0.0/28, 10.0.1.0/28", err: several},
+		{in: "2001:db8::/64 fd00::/64", err: several},
+		{in: "192.0.2.10\u2013192.0.2.20", err: "it has a typographic dash: replace it with a hyphen (-)"},
+		{in: "192.0.2.0/24\u200b", err: invisible},
+		{in: "\ufeff2001:db8::/64", err: invisible},
+		{in: "192.0.2.010-192.0.2.020", err: leadingZero},
+		{in: "010.0.0.0/24", err: leadingZero},
+		{in: "2001:db8::/064", err: leadingZero},
 		{in: "::ffff:192.0.2.1-::ffff:192.0.2.9", err: neither},
 		{in: "::ffff:192.0.2.0/120", err: neither},
 	}

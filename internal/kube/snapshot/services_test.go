@@ -145,6 +145,10 @@ func TestService(t *testing.T) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,typo" contains "typo", ` +
 				`which is not an IP address`
 		}},
+		{"a leading zero", annotated("metallb.io/loadBalancerIPs", "192.0.2.05"), func(s *model.Service) {
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.05" contains "192.0.2.05", ` +
+				`which has a number with a leading zero: remove the zero`
+		}},
 		{"only commas", annotated("metallb.io/loadBalancerIPs", ", ,"), func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs ", ," contains no address`
 		}},

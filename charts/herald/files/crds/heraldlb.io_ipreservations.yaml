@@ -82,9 +82,7 @@ spec:
                   maxLength: 45
                   type: string
                   x-kubernetes-validations:
-                  - messageExpression: '''addresses: "'' + self + ''" is not an IP
-                      address: use the form 192.0.2.10 or 2001:db8::10, without a
-                      prefix length'''
+                  - messageExpression: 'self.matches(r''\S\s*\n\s*\S|[.:].*[0-9a-fA-F:][\s,;]+[0-9a-fA-F:]'') ? ''addresses: this entry has several values: make each one a separate list item'' : self.matches(r''[\x{2010}-\x{2015}\x{2212}]'') ? ''addresses: this entry has a typographic dash: replace it with a hyphen (-)'' : self.matches(r''[^ -~]'') ? ''addresses: this entry has an invisible or non-ASCII character: retype it instead of pasting it'' : self.matches(r''[./]0[0-9]|\b0[0-9]+\.'') ? ''addresses: this entry has a number with a leading zero: remove the zero'' : ''addresses: "'' + self + ''" is not an IP address: use the form 192.0.2.10 or 2001:db8::10, without a prefix length'''
                     rule: isIP(self)
                 maxItems: 256
                 minItems: 1
