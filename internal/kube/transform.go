@@ -5,7 +5,6 @@ package kube
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -148,8 +147,8 @@ func stripSpeakerEndpointSlice(s *discoveryv1.EndpointSlice) {
 func stripNode(n *corev1.Node) {
 	annotations := n.Annotations
 	stripMeta(&n.ObjectMeta)
-	maps.DeleteFunc(annotations, func(k, _ string) bool { return !strings.HasPrefix(k, api.GroupHerald+"/") })
-	if len(annotations) > 0 { // a BGPPeer may take values from them
+	maps.DeleteFunc(annotations, func(k, v string) bool { return !snapshot.IsRelevantNodeAnnotation(k, v) })
+	if len(annotations) > 0 {
 		n.Annotations = annotations
 	}
 	n.Spec = corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs, Unschedulable: n.Spec.Unschedulable}

@@ -44,11 +44,13 @@ func TestStripServiceWithForeignAnnotations(t *testing.T) {
 		ObjectMeta: quiet(map[string]string{
 			api.AnnotationKubeVIPIPs: "a", api.AnnotationCiliumIPs: "b", api.AnnotationCiliumIPsAlias: "c",
 			api.AnnotationCiliumSharingKey: "d", api.AnnotationCiliumSharingKeyAlias: "e",
+			"MetalLB.io/loadBalancerIPs": "f", "metalb.io/address-pool": "g",
 		}),
 		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "web"}},
 	}
 	svc := want.DeepCopy()
 	svc.Annotations["kube-vip.io/vipHost"] = "node1"
+	svc.Annotations["metalb.io/password"] = "x"
 	stripControllerService(svc)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -213,11 +215,14 @@ func TestStripNodeAnnotations(t *testing.T) {
 	t.Parallel()
 	n := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{
-			Annotations: map[string]string{"heraldlb.io/router": "2001:db8::1", "example.com/password": "x"},
+			Annotations: map[string]string{
+				"heraldlb.io/router": "2001:db8::1", "herald.io/drain": "true", "example.com/password": "x",
+			},
 		},
 	}
 	stripNode(n)
-	if diff := cmp.Diff(map[string]string{"heraldlb.io/router": "2001:db8::1"}, n.Annotations); diff != "" {
+	want := map[string]string{"heraldlb.io/router": "2001:db8::1", "herald.io/drain": "true"}
+	if diff := cmp.Diff(want, n.Annotations); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -85,6 +85,7 @@ const (
 	NodeNotSelected        Code = "NodeNotSelected"
 	NodeExcluded           Code = "NodeExcluded"
 	NodeDrained            Code = "NodeDrained"
+	NodeMisspelt           Code = "MisspeltOnNode"
 	NodeNetworkUnavailable Code = "NodeNetworkUnavailable"
 	NodeLacksIP            Code = "IPOfOtherNode"
 	NodeNoEndpoint         Code = "NoLocalEndpoint"
@@ -471,6 +472,11 @@ func nodeReasons() []Info {
 			Fix:     "After maintenance, run heraldctl drain NODE --undo.",
 		},
 		{
+			Code: NodeMisspelt, Subject: Node, Good: true,
+			Meaning: "An annotation or label that seems meant to drain or exclude the node has no effect.",
+			Fix:     "Correct it, or remove it.",
+		},
+		{
 			Code: NodeNetworkUnavailable, Subject: Node,
 			Meaning: "The node's NetworkUnavailable condition is True.",
 			Fix:     "Check the node's network and CNI plugin.",
@@ -647,14 +653,14 @@ func objectReasons() []Info {
 			Fix:     "Fix the name, or create that object.",
 		},
 		{
-			Code: NoNodeSelected, Subject: Object, Good: true,
-			Meaning: "The advertisement selects no node.",
-			Fix:     "Fix nodeSelectors, or label a node.",
-		},
-		{
 			Code: InvalidName, Subject: Object, Good: true,
 			Meaning: "A field has a name that no namespace, Service, Secret, interface or label can have.",
 			Fix:     "Fix the name. Each entry is one exact name, without wildcards.",
+		},
+		{
+			Code: NoNodeSelected, Subject: Object, Good: true,
+			Meaning: "The advertisement selects no node.",
+			Fix:     "Fix nodeSelectors, or label a node.",
 		},
 		{
 			Code: NoInterfaceFound, Subject: Object,

@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // currentSpeakers returns the sorted nodes whose speakers' reports are up to date.
@@ -99,6 +100,15 @@ func (s *Status) checkDrainedNodes(v *ctl.View) {
 		}
 		s.warning(named("Node", node), reason.NodeDrained, "%s. To return it to service: heraldctl drain %s --undo",
 			text, node)
+	}
+}
+
+// checkMisspeltNodes warns about the nodes that someone has tried in vain to drain or exclude.
+func (s *Status) checkMisspeltNodes(v *ctl.View) {
+	for _, node := range v.Cluster.Nodes {
+		for _, m := range snapshot.MisspeltOnNode(node) {
+			s.warning(named("Node", node.Name), reason.NodeMisspelt, "%s", m)
+		}
 	}
 }
 

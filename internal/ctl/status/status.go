@@ -173,6 +173,7 @@ func New(v *ctl.View) Status {
 	s.checkFirewalls(v)
 	s.checkKernels(v)
 	s.checkDrainedNodes(v)
+	s.checkMisspeltNodes(v)
 	s.checkHandoffLimits(v)
 	s.checkFailover(v)
 	s.checkControlPlane(v)

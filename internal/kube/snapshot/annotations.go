@@ -19,7 +19,7 @@ import (
 )
 
 // IsRelevantAnnotation reports whether the cache must keep a Service annotation. It accepts any name with Herald's or
-// MetalLB's prefixes, so that misspelt names can be reported.
+// MetalLB's prefixes, and the misspelt names that MisspeltAnnotations reports.
 func IsRelevantAnnotation(name string) bool {
 	for _, prefix := range []string{api.Prefix, api.PrefixLegacy, api.GroupHerald + "/"} {
 		if strings.HasPrefix(name, prefix) {
@@ -30,7 +30,7 @@ func IsRelevantAnnotation(name string) bool {
 	case api.AnnotationCiliumSharingKey, api.AnnotationCiliumSharingKeyAlias, api.AnnotationCiliumDifferentPods:
 		return true
 	}
-	return slices.Contains(otherLBsIPAnnotations(), name)
+	return slices.Contains(otherLBsIPAnnotations(), name) || nearestAnnotation(name) != ""
 }
 
 // otherLBsIPAnnotations returns the annotations with which users of other load balancers request IPs.

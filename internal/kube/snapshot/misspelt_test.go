@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -23,6 +24,15 @@ func TestMisspeltAnnotations(t *testing.T) {
 		"metallb.io/allow-shared-ips":                "metallb.io/allow-shared-ip",
 		"metallb.io/allow-share-ip":                  "metallb.io/allow-shared-ip",
 		"heraldlb.io/announce-without-endpoint":      "heraldlb.io/announce-without-endpoints",
+		"MetalLB.io/loadBalancerIPs":                 "metallb.io/loadBalancerIPs",
+		"metalb.io/loadBalancerIPs":                  "metallb.io/loadBalancerIPs",
+		"metallb.universe.io/address-pool":           "metallb.io/address-pool",
+		"metallb.org/allow-shared-ip":                "metallb.io/allow-shared-ip",
+		"heraldlb.io/address-pool":                   "metallb.io/address-pool",
+		"metallb.io/egress":                          "heraldlb.io/egress",
+		"herald.io/health-check":                     "heraldlb.io/health-checks",
+		"metal.equinix.com/loadbalancerID":           "",
+		"kube-vip.io/loadbalancerIPs":                "",
 		"heraldlb.io/egress":                         "",
 		"heraldlb.io/assigned-at":                    "",
 		"metallb.io/loadBalancerIPs":                 "",
@@ -44,6 +54,40 @@ func TestMisspeltAnnotations(t *testing.T) {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestMisspeltOnNode(t *testing.T) {
+	t.Parallel()
+	const exclude = "node.kubernetes.io/exclude-from-external-load-balancers"
+	for _, tc := range []struct {
+		label             bool
+		name, value, want string
+	}{
+		{false, "heraldlb.io/drain", "True", `The annotation heraldlb.io/drain: "True" has no effect: use "true" or "false"`},
+		{false, "metallb.io/drain", "true", "The annotation metallb.io/drain has no effect: use heraldlb.io/drain"},
+		{false, "heraldlb.io/drained", "true", "The annotation heraldlb.io/drained has no effect: use heraldlb.io/drain"},
+		{true, "heraldlb.io/drain", "true", "The label heraldlb.io/drain has no effect: use the heraldlb.io/drain annotation"},
+		{true, exclude + "s", "", "The label " + exclude + "s has no effect: use " + exclude},
+		{false, "heraldlb.io/drain", "true", ""},
+		{false, "heraldlb.io/drain", "false", ""},
+		{false, "heraldlb.io/domain", "rack1", ""},
+		{false, "example.com/drain", "true", ""},
+		{true, exclude, "", ""},
+	} {
+		node := &corev1.Node{}
+		if tc.label {
+			node.Labels = map[string]string{tc.name: tc.value}
+		} else {
+			node.Annotations = map[string]string{tc.name: tc.value}
+		}
+		got := ""
+		for _, m := range snapshot.MisspeltOnNode(node) {
+			got += m.String()
+		}
+		if got != tc.want {
+			t.Errorf("%s=%s: got %q, want %q", tc.name, tc.value, got, tc.want)
+		}
 	}
 }
 
