@@ -105,6 +105,8 @@ func (b benchmark) arguments(setup report.Setup) string {
 type group struct {
 	benchmarks []benchmark
 	lab        lab.Options
+	// A group without a lab gets a cluster that can only record results.
+	withoutLab bool
 	setups     []report.Setup
 	// An optional group runs only on request.
 	optional bool
@@ -132,9 +134,17 @@ func groups() []group {
 		{benchmarks: bgp, lab: bgpLab(), setups: report.Setups()},
 		{benchmarks: []benchmark{{name: "idle", run: idle}}, lab: hollowLab(), setups: report.L2Setups()},
 		{benchmarks: []benchmark{{name: "cold-start", run: coldStart}}, lab: hollowLab(), setups: report.L2Setups()},
+		{
+			benchmarks: []benchmark{{name: "heraldctl", run: heraldctlCommands}}, withoutLab: true,
+			setups: []report.Setup{report.Default},
+		},
 		{benchmarks: fleetBenchmarks(), lab: fleetLab(), setups: report.ScaleSetups(), optional: true},
 		{
 			benchmarks: []benchmark{{name: "large-cluster", run: largeCluster}}, lab: largeClusterLab(),
+			setups: []report.Setup{report.Default}, optional: true, unpublished: true,
+		},
+		{
+			benchmarks: []benchmark{bulkMovesBenchmark()}, lab: fleetLab(),
 			setups: []report.Setup{report.Default}, optional: true, unpublished: true,
 		},
 		{
@@ -279,13 +289,13 @@ func (r *runner) runBenchmark(ctx context.Context, g group, b benchmark, setup r
 		if busy := busyCores(ctx); busy > maxBusyCores {
 			r.logf("WARNING: other processes are using %.1f cores, so the results are unreliable", busy)
 		}
-		if r.cluster, err = startCluster(ctx, r.opts, g.lab, setup, r.logf); err != nil {
+		if r.cluster, err = startCluster(ctx, r.opts, g, setup, r.logf); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.timeout())
 	defer cancel()
-	if err = b.run(ctx, r.cluster); err != nil {
+	if err = b.run(ctx, r.cluster); err != nil && !g.withoutLab {
 		r.cluster.keepLogs()
 	}
 	results := r.cluster.takeResults(r.run)

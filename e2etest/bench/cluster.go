@@ -53,9 +53,13 @@ type cluster struct {
 }
 
 func startCluster(
-	ctx context.Context, opts Options, labOpts lab.Options, setup report.Setup, logf func(string, ...any),
+	ctx context.Context, opts Options, g group, setup report.Setup, logf func(string, ...any),
 ) (c *cluster, err error) {
 	c = &cluster{opts: opts, setup: setup, logf: logf, results: map[report.Metric]report.Result{}}
+	if g.withoutLab {
+		return c, nil
+	}
+	labOpts := g.lab
 	c.speakerBinary = filepath.Join(opts.Root, "bin", "speaker")
 	labOpts.Name = fmt.Sprintf("bench-%d", os.Getpid())
 	labOpts.Root = opts.Root
@@ -87,6 +91,9 @@ func startCluster(
 }
 
 func (c *cluster) stop(ctx context.Context) error {
+	if c.Lab == nil {
+		return nil
+	}
 	c.endLifetime()
 	return c.Down(ctx)
 }

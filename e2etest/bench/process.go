@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// process is a directory in the lab's /proc.
+// process is a directory in the /proc of the lab or the host.
 type process string
 
 // processes returns the lab's processes that were started under this name.
@@ -48,13 +48,29 @@ func (p process) reniceSession(nice int) error {
 }
 
 // residentMB returns the resident set size in units of 10^6 bytes.
-func (p process) residentMB() (float64, error) {
-	_, value, _ := strings.Cut(p.read("status"), "VmRSS:")
+func (p process) residentMB() (float64, error) { return p.memoryMB("VmRSS") }
+
+// memoryMB returns a field of the status file in units of 10^6 bytes.
+func (p process) memoryMB(field string) (float64, error) {
+	_, value, _ := strings.Cut(p.read("status"), field+":")
 	var kib float64
 	if _, err := fmt.Sscan(value, &kib); err != nil {
-		return 0, fmt.Errorf("read VmRSS of %s: %w", p, err)
+		return 0, fmt.Errorf("read %s of %s: %w", field, p, err)
 	}
 	return kib * 1024 / 1e6, nil
+}
+
+// awaitPeakMB waits until the process exits, and returns the last reading of its peak resident set size. The figure of
+// getrusage(2) is useless for a child of this program, because it includes the parent's memory.
+func (p process) awaitPeakMB() (peak float64) {
+	for {
+		current, err := p.memoryMB("VmHWM")
+		if err != nil {
+			return peak
+		}
+		peak = current
+		time.Sleep(2 * time.Millisecond)
+	}
 }
 
 // cpuTime reads schedstat, because the clock ticks in stat are too coarse for an idle process. It misses threads that

@@ -57,6 +57,7 @@ func renderFiles(root string) (map[string]string, error) {
 			"sizing":         rs.cpuTable(SizingScales(), IdleCPU(), BusyCPU()),
 			"overload-early": rs.overloadTable(EarlyMoves, EarlyUnanswered),
 			"overload-late":  rs.overloadTable(LateMoves, LateUnanswered),
+			"heraldctl":      rs.commandTable(L2) + "\n" + rs.commandTable(BGP),
 		},
 		scaleFile: {"requests": rs.requestTable()},
 	}

@@ -96,6 +96,19 @@ func TestScaleTables(t *testing.T) {
 	}
 }
 
+func TestCommandTable(t *testing.T) {
+	t.Parallel()
+	cpu, memory := Command{Line: "dump"}.Metrics(BGP, ClusterSizes()[1], Live)
+	rs := Results{
+		{Metric: cpu, Setup: Default, Samples: []float64{1.234}},
+		{Metric: memory, Setup: Default, Samples: []float64{170.2}},
+	}
+	const want = "| `dump` | not measured | - | 1.23 s / 170 MB | - |"
+	if table := rs.commandTable(BGP); !strings.Contains(table, want) {
+		t.Errorf("the row %s is missing from:\n%s", want, table)
+	}
+}
+
 func TestMissingMarker(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"", "<!-- make bench: idle -->", "<!-- /make bench: idle -->"} {

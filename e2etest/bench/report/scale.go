@@ -47,11 +47,14 @@ func OverloadScales() []Scale {
 }
 
 // count returns the number of Services, with a thousands separator.
-func (s Scale) count() string {
-	if s.Services < 1000 {
-		return strconv.Itoa(s.Services)
+func (s Scale) count() string { return thousands(s.Services) }
+
+// thousands formats a number below a million with a thousands separator.
+func thousands(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
 	}
-	return fmt.Sprintf("%d,%03d", s.Services/1000, s.Services%1000)
+	return fmt.Sprintf("%d,%03d", n/1000, n%1000)
 }
 
 // Trigger is a disturbance in the overload benchmark.
@@ -128,15 +131,18 @@ func pairTable() [][]string { return [][]string{header(ScaleSetups())} }
 func (rs Results) pairCells(title string, first, second Metric) []string {
 	cells := []string{title}
 	for _, setup := range ScaleSetups() {
-		a, measured := rs.find(first, setup)
-		b, _ := rs.find(second, setup)
-		cell := notMeasured
-		if measured {
-			cell = a.figure() + " / " + b.figure()
-		}
-		cells = append(cells, cell)
+		cells = append(cells, rs.pairCell(setup, first, second))
 	}
 	return cells
+}
+
+func (rs Results) pairCell(setup Setup, first, second Metric) string {
+	a, measured := rs.find(first, setup)
+	if !measured {
+		return notMeasured
+	}
+	b, _ := rs.find(second, setup)
+	return a.figure() + " / " + b.figure()
 }
 
 // cpuTable returns a table with the speaker's and the controller's figure for each scale and activity.

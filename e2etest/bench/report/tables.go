@@ -52,9 +52,11 @@ func (m Metric) row() row {
 		ColdStart:          {"Cold start of 60 speakers", 0, " s", ""},
 		ColdStartOwners:    {"Nodes that own a VIP afterwards", 0, " of 60", ""},
 
-		// The tables in scale.go have their own titles.
+		// The tables in scale.go and heraldctl.go have their own titles.
 		speakerTime:     {decimals: 1, unit: " ms"},
 		controllerTime:  {decimals: 1, unit: " ms"},
+		commandTime:     {decimals: 2, unit: " s"},
+		commandMemory:   {unit: " MB"},
 		EarlyMoves:      {unit: " moves"},
 		LateMoves:       {unit: " moves"},
 		EarlyUnanswered: {decimals: 1, unit: "%"},
