@@ -106,7 +106,7 @@ const (
 	// LabelPeer names the BGPPeer of a BGPSession.
 	LabelPeer = GroupHerald + "/peer"
 
-	// LabelChartValue names the chart value, such as ipAddressPools, that lists an object.
+	// LabelChartValue names the chart value, such as ipAddressPools or addresses, that defines an object.
 	LabelChartValue = GroupHerald + "/chart-value"
 	// LabelChartValueHash is a hash of the list entry that the controller last applied to an object. It starts with a
 	// hash of the name, which distinguishes the object from a renamed copy.

@@ -5,11 +5,9 @@ package controller
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -17,9 +15,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
@@ -33,48 +34,13 @@ const chartConfigMap = "herald-chart-values"
 // chartApplyTimeout limits how long applying the chart values can hold up the allocator.
 const chartApplyTimeout = time.Minute
 
-// chartKinds returns the kind that each chart value lists.
-func chartKinds() map[string]client.Object {
-	kinds := map[string]client.Object{}
+// chartKinds returns the kinds that the chart values can define.
+func chartKinds() (kinds []client.Object) {
 	for _, list := range new(snapshot.Objects).Configuration() {
-		kinds[list.ChartValue] = list.New()
+		kinds = append(kinds, list.New())
 	}
 	return kinds
 }
-
-// chartObjects maps each chart value that is set to the objects that it lists. An empty list means that the objects
-// created for that value must be deleted. A missing key means that they are left alone, so that an upgrade without the
-// values file causes no outage.
-type chartObjects map[string][]*unstructured.Unstructured
-
-// chartObjects parses o.ChartObjects.
-func (o *Options) chartObjects() (chartObjects, error) {
-	objects := chartObjects{}
-	if o.ChartObjects == "" {
-		return objects, nil
-	}
-	var values map[string][]chartobject.Entry
-	if err := json.Unmarshal([]byte(o.ChartObjects), &values); err != nil {
-		return nil, fmt.Errorf("parse --chart-objects: %w", err)
-	}
-	scheme := kube.NewScheme()
-	for value, entries := range values {
-		kind, ok := chartKinds()[value]
-		if !ok {
-			return nil, fmt.Errorf("--chart-objects: unknown key %q", value)
-		}
-		objects[value] = nil
-		for _, entry := range entries {
-			object := entry.Object(value)
-			object.SetGroupVersionKind(kube.KindOf(kind, scheme))
-			objects[value] = append(objects[value], object)
-		}
-	}
-	return objects, nil
-}
-
-// storedObjects maps each chart value to all objects of its kind in Herald's namespace.
-type storedObjects map[string][]snapshot.Object
 
 // chartAction is the type of a chartWrite. Writes happen in this order, so that a new pool exists before another one
 // gives up addresses to it, and before an existing advertisement refers to it.
@@ -83,6 +49,8 @@ type chartAction int
 const (
 	chartCreate chartAction = iota
 	chartUpdate
+	// chartRelabel records that an unchanged entry has moved to another value. It keeps edits made with kubectl.
+	chartRelabel
 	chartDelete
 )
 
@@ -93,7 +61,7 @@ type chartWrite struct {
 }
 
 func (w chartWrite) String() string {
-	verbs := [...]string{chartCreate: "create", chartUpdate: "update", chartDelete: "delete"}
+	verbs := [...]string{chartCreate: "create", chartUpdate: "update", chartRelabel: "label", chartDelete: "delete"}
 	return fmt.Sprintf("%s %s %s", verbs[w.action], w.object.GetKind(), w.object.GetName())
 }
 
@@ -103,7 +71,7 @@ type chartObjectReconciler struct {
 	client     client.Client
 	cache      laggingCache
 	namespace  string
-	wanted     chartObjects
+	wanted     chartobject.Values
 	valuesHash string // see Options.ChartValuesHash
 	log        *slog.Logger
 	// allocator keeps the allocationReconciler from reading the cache while it is locked.
@@ -123,7 +91,7 @@ func (r *chartObjectReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("chartobjects").
 		WithOptions(kube.Pace{}.Options()).
-		WatchesRawSource(r.cache.Source(slices.Collect(maps.Values(chartKinds())), 0)).
+		WatchesRawSource(r.cache.Source(chartKinds(), 0)).
 		Complete(r)
 }
 
@@ -208,6 +176,11 @@ func (r *chartObjectReconciler) send(ctx context.Context, writer client.Writer, 
 	if w.action == chartDelete {
 		return client.IgnoreNotFound(writer.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}))
 	}
+	if w.action == chartRelabel {
+		label := fmt.Appendf(nil, `{"metadata": {"labels": {%q: %q}}}`,
+			api.LabelChartValue, object.GetLabels()[api.LabelChartValue])
+		return writer.Patch(ctx, object, client.RawPatch(types.MergePatchType, label))
+	}
 	// With server-side apply, RBAC can limit even the creation of an object to a name.
 	return writer.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
 		client.FieldOwner(chartobject.Manager), client.ForceOwnership)
@@ -232,83 +205,60 @@ func (r *chartObjectReconciler) checkCurrent(ctx context.Context) error {
 
 // plan returns the pending writes, in order.
 func (r *chartObjectReconciler) plan(ctx context.Context) ([]chartWrite, error) {
-	stored, err := r.read(ctx)
+	stored, err := kube.Read(ctx, r.client, chartKinds())
 	if err != nil {
 		return nil, err
 	}
-	writes := r.deletions(stored)
-	for _, value := range slices.Sorted(maps.Keys(r.wanted)) {
-		for _, want := range r.wanted[value] {
-			pending, err := writesFor(want, stored[value])
+	var writes []chartWrite
+	for _, list := range stored.Configuration() {
+		kind := kube.KindOf(list.New(), r.client.Scheme())
+		objects := list.Items()
+		for _, want := range r.wanted.Objects(list.ChartValue) {
+			want.SetGroupVersionKind(kind)
+			pending, err := writesFor(want, objects)
 			if err != nil {
 				return nil, err
 			}
 			writes = append(writes, pending...)
 		}
+		for _, object := range objects {
+			if r.wanted.Deletes(list.ChartValue, object, stored.Pools) {
+				writes = append(writes, deletionOf(kind, object))
+			}
+		}
 	}
-	slices.SortStableFunc(writes, func(a, b chartWrite) int { return cmp.Compare(a.action, b.action) })
+	slices.SortStableFunc(writes, compareWrites)
 	return writes, nil
 }
 
-func (r *chartObjectReconciler) read(ctx context.Context) (storedObjects, error) {
-	objs, err := kube.Read(ctx, r.client, slices.Collect(maps.Values(chartKinds())))
-	if err != nil {
-		return nil, err
-	}
-	stored := storedObjects{}
-	for _, list := range objs.Configuration() {
-		stored[list.ChartValue] = list.Items()
-	}
-	return stored, nil
+// compareWrites orders writes by action, and then by kind.
+func compareWrites(a, b chartWrite) int {
+	return cmp.Or(cmp.Compare(a.action, b.action), cmp.Compare(a.object.GetKind(), b.object.GetKind()))
 }
 
 // writesFor returns the write that an object needs, or none if it was last applied from an identical value.
 func writesFor(want *unstructured.Unstructured, stored []snapshot.Object) ([]chartWrite, error) {
-	found, exists := findByName(stored, want.GetName())
-	switch {
-	case !exists:
+	i := slices.IndexFunc(stored, func(object snapshot.Object) bool { return object.GetName() == want.GetName() })
+	if i < 0 {
 		return []chartWrite{{chartCreate, want}}, nil
-	case found.GetLabels()[chartobject.LabelManagedBy] != chartobject.Manager:
+	}
+	switch labels := stored[i].GetLabels(); {
+	case labels[chartobject.LabelManagedBy] != chartobject.Manager:
 		return nil, fmt.Errorf("%s %s already exists and is not managed by the chart; "+
 			"remove it from the chart values, or label it %s=%s",
 			want.GetKind(), want.GetName(), chartobject.LabelManagedBy, chartobject.Manager)
-	case !chartobject.IsCurrent(found, want):
+	case !chartobject.IsCurrent(stored[i], want):
 		return []chartWrite{{chartUpdate, want}}, nil
+	case labels[api.LabelChartValue] != want.GetLabels()[api.LabelChartValue]:
+		return []chartWrite{{chartRelabel, want}}, nil
 	}
 	return nil, nil
 }
 
-// deletions returns a write for each object that was removed from its list.
-func (r *chartObjectReconciler) deletions(stored storedObjects) []chartWrite {
-	var writes []chartWrite
-	for _, value := range slices.Sorted(maps.Keys(r.wanted)) {
-		for _, object := range stored[value] {
-			if !r.wasRemoved(value, object) {
-				continue
-			}
-			removed := &unstructured.Unstructured{}
-			removed.SetGroupVersionKind(kube.KindOf(object, r.client.Scheme()))
-			removed.SetName(object.GetName())
-			removed.SetUID(object.GetUID())
-			writes = append(writes, chartWrite{chartDelete, removed})
-		}
-	}
-	return writes
-}
-
-func (r *chartObjectReconciler) wasRemoved(value string, object client.Object) bool {
-	if !chartobject.CreatedFor(value, object) {
-		return false
-	}
-	_, listed := findByName(r.wanted[value], object.GetName())
-	return !listed
-}
-
-func findByName[T client.Object](objects []T, name string) (found T, ok bool) {
-	for _, object := range objects {
-		if object.GetName() == name {
-			return object, true
-		}
-	}
-	return found, false
+func deletionOf(kind schema.GroupVersionKind, object snapshot.Object) chartWrite {
+	removed := &unstructured.Unstructured{}
+	removed.SetGroupVersionKind(kind)
+	removed.SetName(object.GetName())
+	removed.SetUID(object.GetUID())
+	return chartWrite{chartDelete, removed}
 }

@@ -88,7 +88,7 @@ func TestChartWrites(t *testing.T) {
 	o := Options{ChartObjects: `{
 		"bgpAdvertisements": [{"name": "repointed", "spec": {"ipAddressPools": ["new"]}}],
 		"ipAddressPools": [{"name": "shrunk", "spec": {"addresses": ["192.0.2.0/29"]}}, {"name": "new"}, {"name": "unchanged"}]}`}
-	wanted, err := o.chartObjects()
+	wanted, err := chartobject.Parse(o.ChartObjects)
 	if err != nil {
 		t.Fatal(err)
 	}

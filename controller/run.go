@@ -27,6 +27,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/chartobject"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -47,7 +48,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err := o.validate(); err != nil {
 		return err
 	}
-	fromChart, err := o.chartObjects()
+	fromChart, err := chartobject.Parse(o.ChartObjects)
 	if err != nil {
 		return err
 	}
@@ -152,7 +153,7 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 	}
 }
 
-func (r *replica) newChartObjectReconciler(wanted chartObjects, allocator sync.Locker) *chartObjectReconciler {
+func (r *replica) newChartObjectReconciler(wanted chartobject.Values, allocator sync.Locker) *chartObjectReconciler {
 	return &chartObjectReconciler{
 		client:     r.mgr.GetClient(),
 		cache:      r.cache,

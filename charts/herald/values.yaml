@@ -22,10 +22,10 @@ global:
 # -- Class of the Services to handle. Empty: those without a class.
 loadBalancerClass: ""
 
-# -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default`. Pools and L2Advertisements from earlier values are deleted unless still listed.
-addresses: []
-# -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`. Pools and L2Advertisements from earlier values are deleted unless still listed.
-dhcp: false
+# -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default`. `[]` deletes them.
+addresses: null
+# -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`. `false` deletes them.
+dhcp: null
 
 # -- IPAddressPools, as a list of `{name, labels, spec}` (docs/how-to/helm-values.md).
 ipAddressPools: null

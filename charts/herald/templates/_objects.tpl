@@ -10,20 +10,9 @@ bfdProfiles: {apiVersion: metallb.io/v1beta1, kind: BFDProfile}
 communities: {apiVersion: metallb.io/v1beta1, kind: Community}
 {{- end }}
 
-{{/* shorthands maps the addresses and dhcp values, if they are set, to the ipAddressPools entry that each stands for. */}}
-{{- define "herald.shorthands" -}}
-{{- /* addresses is a list, or a string with commas. */}}
-{{- with join "," .Values.addresses | nospace | splitList "," | compact }}
-addresses: {name: default, spec: {addresses: {{ toJson . }}}}
-{{- end }}
-{{- if .Values.dhcp }}
-dhcp: {name: dhcp, spec: {dhcp: {}}}
-{{- end }}
-{{- end }}
-
 {{/*
-objects returns the lists that are set, as JSON. An empty list counts as set. Each shorthand appends a pool and its
-advertisement. The controller creates pools in list order, so no Service leases an IP while the default pool is missing.
+objects returns the values that are set, each with its entries, as JSON. An empty list and false count as set. The entry
+of a shorthand is a pool, to which the controller adds an L2Advertisement of the same name.
 */}}
 {{- define "herald.objects" -}}
 {{- $set := dict }}
@@ -32,12 +21,76 @@ advertisement. The controller creates pools in list order, so no Service leases 
 {{- $_ := set $set $value (get $.Values $value) }}
 {{- end }}
 {{- end }}
-{{- range $pool := include "herald.shorthands" . | fromYaml }}
-{{- $advertisement := dict "name" $pool.name "spec" (dict "ipAddressPools" (list $pool.name)) }}
-{{- $_ := set $set "ipAddressPools" (append (default list $set.ipAddressPools) $pool) }}
-{{- $_ := set $set "l2Advertisements" (append (default list $set.l2Advertisements) $advertisement) }}
+{{- if not (kindIs "invalid" .Values.addresses) }}
+{{- $_ := set $set "addresses" list }}
+{{- /* addresses is a list, or a string with commas. */}}
+{{- $ranges := list }}
+{{- range join "," .Values.addresses | splitList "," }}
+{{- $ranges = append $ranges (include "herald.trimRange" .) }}
+{{- end }}
+{{- with compact $ranges }}
+{{- $_ := set $set "addresses" (list (dict "name" "default" "spec" (dict "addresses" .))) }}
+{{- end }}
+{{- end }}
+{{- if kindIs "bool" .Values.dhcp }}
+{{- $_ := set $set "dhcp" (ternary (list (dict "name" "dhcp" "spec" (dict "dhcp" dict))) list .Values.dhcp) }}
 {{- end }}
 {{- toJson $set }}
+{{- end }}
+
+{{/* objectNames maps each list that is set, or that a shorthand adds to, to the names of its objects, as JSON. */}}
+{{- define "herald.objectNames" -}}
+{{- $kinds := include "herald.objectKinds" . | fromYaml }}
+{{- $names := dict }}
+{{- range $value, $entries := include "herald.objects" . | fromJson }}
+{{- range $list := hasKey $kinds $value | ternary (list $value) (list "ipAddressPools" "l2Advertisements") }}
+{{- $ofList := get $names $list | default list }}
+{{- range $entries }}
+{{- $ofList = append $ofList .name }}
+{{- end }}
+{{- $_ := set $names $list $ofList }}
+{{- end }}
+{{- end }}
+{{- toJson $names }}
+{{- end }}
+
+{{/* objectsFlag is the controller's argument, or empty if no value is set. */}}
+{{- define "herald.objectsFlag" -}}
+{{- with include "herald.objects" . | fromJson }}
+{{- $flag := print "--chart-objects=" (toPrettyJson .) }}
+{{- /* Linux starts no program with an argument of 128 KiB (MAX_ARG_STRLEN). */}}
+{{- if ge (len $flag) 131072 }}
+{{- fail (printf "%s: the controller cannot start with %d KiB of objects in the values; the limit is 128 KiB. Apply some of them as plain manifests" (keys . | sortAlpha | join ", ") (div (len $flag) 1024)) }}
+{{- end }}
+{{- $flag }}
+{{- end }}
+{{- end }}
+
+{{/* trimRange removes the white space around a range or CIDR, and around its hyphen or slash. */}}
+{{- define "herald.trimRange" -}}
+{{- regexReplaceAll `[\s\p{Zs}]*([-/])[\s\p{Zs}]*` (trim .) "${1}" }}
+{{- end }}
+
+{{/* checkRange fails unless it gets a range or a CIDR. It takes a dict of field and text. */}}
+{{- define "herald.checkRange" -}}
+{{- $range := include "herald.trimRange" .text }}
+{{- $ip := `[[:xdigit:]]*:[[:xdigit:]:.]*|((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)` }}
+{{- $shape := regexReplaceAll $ip $range "IP" }}
+{{- $stray := regexFind `[^[:graph:]\s]` $range }}
+{{- $problem := "" }}
+{{- if $stray }}
+{{- $problem = printf "contains the character %+q, which is not printable ASCII; type the range again" $stray }}
+{{- else if regexMatch `IP.*[\s,]+IP` $shape }}
+{{- $problem = "contains several ranges; make each a list item of its own" }}
+{{- else if regexMatch `^(IP/(0|[1-9]\d*)|IP-IP)$` $shape }}
+{{- else if regexMatch `(^|[-./])0\d+($|[-./])` $range }}
+{{- $problem = "has a number with a leading zero; remove the zero" }}
+{{- else }}
+{{- $problem = "must be a range such as 192.168.2.130-192.168.2.140, or a CIDR such as 192.168.2.128/28" }}
+{{- end }}
+{{- with $problem }}
+{{- fail (printf "%s: %+q %s" $.field $.text .) }}
+{{- end }}
 {{- end }}
 
 {{/* valuesHash identifies the lists that the controller applies. It is empty if none is set. */}}

@@ -2,20 +2,30 @@
 This file renders nothing. The controller creates the pools and other objects in the values, so these checks catch mistakes
 that would otherwise only appear in its log.
 */}}
-{{- $shorthands := include "herald.shorthands" . | fromYaml }}
-{{- range dig "addresses" "spec" "addresses" list $shorthands }}
-{{- if not (regexMatch `^(IP/\d+|IP-IP)$` (regexReplaceAll `[[:xdigit:]]*:[[:xdigit:]:.]*|((25[0-5]|2[0-4]\d|1?\d?\d)\.){3}(25[0-5]|2[0-4]\d|1?\d?\d)` . "IP")) }}
-{{- fail (printf "addresses: %q must be a range such as 192.168.2.130-192.168.2.140, or a CIDR such as 192.168.2.128/28" .) }}
-{{- end }}
-{{- end }}
-
 {{- $kinds := include "herald.objectKinds" . | fromYaml }}
 {{- /* The value that defines each object, by "kind name". */}}
 {{- $definedBy := dict }}
-{{- range $value, $pool := $shorthands }}
+{{- range $value, $entries := pick (include "herald.objects" . | fromJson) "addresses" "dhcp" }}
+{{- range $pool := $entries }}
+{{- range $pool.spec.addresses }}
+{{- include "herald.checkRange" (dict "field" $value "text" .) }}
+{{- end }}
 {{- range list $kinds.ipAddressPools $kinds.l2Advertisements }}
 {{- $_ := set $definedBy (print .kind " " $pool.name) $value }}
 {{- include "herald.refuseUnmanaged" (dict "root" $ "value" $value "type" . "name" $pool.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- range $pool := .Values.ipAddressPools }}
+{{- with ($pool.spec).addresses }}
+{{- $field := printf "ipAddressPools: IPAddressPool %s: spec.addresses" $pool.name }}
+{{- if not (kindIs "slice" .) }}
+{{- fail (print $field " must be a list, with one range or CIDR in each item") }}
+{{- end }}
+{{- range . }}
+{{- include "herald.checkRange" (dict "field" $field "text" (toString .)) }}
+{{- end }}
 {{- end }}
 {{- end }}
 

@@ -213,7 +213,7 @@ spec: {type: LoadBalancer, loadBalancerClass: example.com/own, ports: [{port: 80
 // reinstalls checks that a new release adopts the pool and the CRD of the previous one, and deletes the DHCP pool.
 func (r *release) reinstalls(t *testing.T) {
 	t.Helper()
-	r.runHelm(t, "install", chartDir, "--set=addresses=192.0.2.0/27")
+	r.runHelm(t, "install", chartDir, "--set=addresses=192.0.2.0/27,dhcp=false")
 	r.waitForCRDColumn(t, poolColumn)
 	defer r.rollOut(t).stop(t)
 	r.waitForPoolRanges(t, "192.0.2.0/27")

@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// TestShorthand moves a range between the lists and the addresses value. The Service keeps its IP throughout, and the
-// new advertisement exists before the old one is deleted.
+// TestShorthand moves a range between the lists and the addresses value, and omits each of them. The Service keeps its
+// IP throughout, and the new advertisement exists before the old one is deleted.
 func TestShorthand(t *testing.T) {
 	t.Parallel()
 	const (
@@ -47,7 +47,7 @@ l2Advertisements: [{name: other, spec: {ipAddressPools: [other]}}]`
 		pool    string
 		changes []string
 	}{
-		{"to the shorthand", shorthand, "default", []string{
+		{"to the shorthand", shorthand + "\nl2Advertisements: []", "default", []string{
 			"ADDED IPAddressPool default", "ADDED L2Advertisement default",
 			"DELETED IPAddressPool lan", "DELETED L2Advertisement lan",
 		}},
@@ -57,10 +57,16 @@ l2Advertisements: [{name: other, spec: {ipAddressPools: [other]}}]`
 		{"to the shorthand, with empty lists", shorthand + "\nipAddressPools: []\nl2Advertisements: []", "default", []string{
 			"ADDED L2Advertisement default", "DELETED L2Advertisement all",
 		}},
-		{"both", shorthand + otherInLists, "default", []string{
+		{"shorthand omitted", otherInLists, "default", []string{
 			"ADDED IPAddressPool other", "ADDED L2Advertisement other",
 		}},
-		{"only the shorthand", shorthand, "default", []string{
+		{"only the other shorthand", "dhcp: true", "default", []string{
+			"ADDED IPAddressPool dhcp", "ADDED L2Advertisement dhcp",
+		}},
+		{"other shorthand turned off", "dhcp: false", "default", []string{
+			"DELETED IPAddressPool dhcp", "DELETED L2Advertisement dhcp",
+		}},
+		{"lists emptied", "ipAddressPools: []\nl2Advertisements: []", "default", []string{
 			"DELETED IPAddressPool other", "DELETED L2Advertisement other",
 		}},
 		{"back", lists, "lan", []string{
@@ -80,6 +86,29 @@ l2Advertisements: [{name: other, spec: {ipAddressPools: [other]}}]`
 			"^"+step.pool+"$")
 		controller.stop(t)
 	}
+}
+
+// An unchanged entry that moves to a shorthand belongs to it from then on, and keeps its manual edits. Earlier versions
+// labeled the objects of a shorthand as list entries, so the same happens in an upgrade from them.
+func TestShorthandAdoptsListEntry(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t, binaryPath(t, "helm3", "bin/helm3"))
+	r.runHelm(t, "install", chartDir, valuesFlag(t, "ipAddressPools: [{name: default, spec: {addresses: [192.0.2.0/28]}}]"))
+	controller := r.rollOut(t)
+	r.waitForPoolRanges(t, "192.0.2.0/28")
+	controller.stop(t)
+	r.patch(t, pools, heraldNamespace, "default", `{"spec": {"addresses": ["192.0.2.0/27"]}}`)
+
+	r.runHelm(t, "upgrade", chartDir, "--set=addresses=192.0.2.0/28")
+	controller = r.rollOut(t)
+	r.waitForField(t, pools, heraldNamespace, "default", `{.metadata.labels.heraldlb\.io/chart-value}`, "^addresses$")
+	r.waitForPoolRanges(t, "192.0.2.0/27")
+	controller.stop(t)
+
+	r.runHelm(t, "upgrade", chartDir, valuesFlag(t, "addresses: []"))
+	defer r.rollOut(t).stop(t)
+	r.waitForNames(t, pools, "")
+	r.waitForNames(t, l2Advertisements, "")
 }
 
 // watchFromNow returns the future events of a resource in Herald's namespace.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
@@ -15,22 +16,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-const valuePools = "ipAddressPools"
-
-// chartLists maps the name of a list in the Helm values, such as ipAddressPools, to the objects that it defines,
-// including those generated from the addresses and dhcp values. If a key is absent, the controller leaves that kind
-// alone. If its list is empty, the controller deletes the objects that it created for the list.
-type chartLists map[string][]chartobject.Entry
-
-func (l chartLists) has(value, name string) bool {
-	return slices.ContainsFunc(l[value], func(e chartobject.Entry) bool { return e.Name == name })
-}
-
-// deletes reports whether the controller will delete an object of the value's kind.
-func (l chartLists) deletes(value string, object metav1.Object) bool {
-	_, isSet := l[value]
-	return isSet && chartobject.CreatedFor(value, object) && !l.has(value, object.GetName())
-}
+// chartLists predicts what the controller will do with the objects in the chart values.
+type chartLists struct{ chartobject.Values }
 
 // appliedTo returns the cluster as it will be once the controller has applied the lists.
 func (l chartLists) appliedTo(live *cluster.State) (*cluster.State, error) {
@@ -50,15 +37,15 @@ func (l chartLists) appliedTo(live *cluster.State) (*cluster.State, error) {
 
 // applyList creates, updates and deletes the objects of one kind. Created and updated objects have no status.
 func (l chartLists) applyList(list snapshot.List, live *cluster.State) error {
-	value := list.ChartValue
-	objects := slices.DeleteFunc(list.Items(), func(object snapshot.Object) bool { return l.deletes(value, object) })
-	for _, entry := range l[value] {
-		want, err := objectOf(entry, list)
+	isDeleted := func(object snapshot.Object) bool { return l.Deletes(list.ChartValue, object, live.Pools) }
+	objects := slices.DeleteFunc(list.Items(), isDeleted)
+	for _, defined := range l.Objects(list.ChartValue) {
+		want, err := objectOf(defined, list)
 		if err != nil {
-			return fmt.Errorf("%s: %s: %w", value, entry.Name, err)
+			return fmt.Errorf("%s: %s: %w", list.ChartValue, defined.GetName(), err)
 		}
 		want.SetNamespace(live.Namespace)
-		switch i := indexOfName(objects, entry.Name); {
+		switch i := indexOfName(objects, want.GetName()); {
 		case i < 0:
 			want.SetCreationTimestamp(live.Taken)
 			objects = append(objects, want)
@@ -75,8 +62,8 @@ func indexOfName[T metav1.Object](objects []T, name string) int {
 	return slices.IndexFunc(objects, func(object T) bool { return object.GetName() == name })
 }
 
-func objectOf(entry chartobject.Entry, list snapshot.List) (snapshot.Object, error) {
-	encoded, err := json.Marshal(entry.Object(list.ChartValue).Object)
+func objectOf(defined *unstructured.Unstructured, list snapshot.List) (snapshot.Object, error) {
+	encoded, err := json.Marshal(defined.Object)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +74,7 @@ func objectOf(entry chartobject.Entry, list snapshot.List) (snapshot.Object, err
 // unlistedRanges returns the ranges of the pools that the values neither define nor delete.
 func (l chartLists) unlistedRanges(live *cluster.State) (ranges []poolRange) {
 	for _, pool := range live.Pools {
-		if !l.has(valuePools, pool.Name) && !l.deletes(valuePools, pool) {
+		if !l.Defines(chartobject.Pools, pool.Name) && !l.Deletes(chartobject.Pools, pool, live.Pools) {
 			more, _ := parseRanges(pool.Spec.Addresses, false) // an invalid pool assigns no IPs
 			ranges = append(ranges, more...)
 		}
@@ -103,7 +90,7 @@ func (l chartLists) checkDeletions(live *cluster.State) preflight.Result {
 			continue // the objects that refer to them keep working
 		}
 		for _, object := range list.Items() {
-			if l.deletes(list.ChartValue, object) {
+			if l.Deletes(list.ChartValue, object, live.Pools) {
 				deleted = append(deleted, list.Kind+" "+object.GetName())
 			}
 		}

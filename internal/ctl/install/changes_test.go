@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/kube/chartobject"
 )
 
 const clusterWithService = `
@@ -30,6 +31,11 @@ func decode[T any](t *testing.T, text string) (value T) {
 		t.Fatal(err)
 	}
 	return value
+}
+
+func listsOf(t *testing.T, values string) chartLists {
+	t.Helper()
+	return chartLists{decode[chartobject.Values](t, values)}
 }
 
 func TestChangesAreComparedWithLivePools(t *testing.T) {
@@ -70,13 +76,13 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 	} {
 		live := decode[*cluster.State](t, clusterWithService)
 		var err error
-		if live, err = decode[chartLists](t, pools(tt.before)).appliedTo(live); err != nil {
+		if live, err = listsOf(t, pools(tt.before)).appliedTo(live); err != nil {
 			t.Fatal(err)
 		}
 		if tt.since != nil {
 			tt.since(live.Pools[0])
 		}
-		lists := decode[chartLists](t, tt.after)
+		lists := listsOf(t, tt.after)
 		after, err := lists.appliedTo(live)
 		if err != nil {
 			t.Fatal(err)
@@ -114,10 +120,10 @@ func TestLeftoverIPIsReplaced(t *testing.T) {
 		live := decode[*cluster.State](t, clusterWithService)
 		live.Services[0].Annotations = nil
 		var err error
-		if live, err = decode[chartLists](t, tt.before).appliedTo(live); err != nil {
+		if live, err = listsOf(t, tt.before).appliedTo(live); err != nil {
 			t.Fatal(err)
 		}
-		after, err := decode[chartLists](t, tt.after).appliedTo(live)
+		after, err := listsOf(t, tt.after).appliedTo(live)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -129,7 +135,7 @@ func TestLeftoverIPIsReplaced(t *testing.T) {
 
 func applied(t *testing.T, live *cluster.State, values string) *cluster.State {
 	t.Helper()
-	next, err := decode[chartLists](t, values).appliedTo(live)
+	next, err := listsOf(t, values).appliedTo(live)
 	if err != nil {
 		t.Fatal(err)
 	}

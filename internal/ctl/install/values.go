@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -107,7 +108,7 @@ func parseRange(text string) (model.Range, error) {
 func splitList(value any) (items []string) {
 	switch value := value.(type) {
 	case string:
-		return strings.FieldsFunc(value, func(r rune) bool { return r == ',' })
+		return slices.DeleteFunc(strings.Split(value, ","), func(s string) bool { return strings.TrimSpace(s) == "" })
 	case []any:
 		for _, item := range value {
 			items = append(items, splitList(item)...)

@@ -3,7 +3,6 @@
 package install
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/chartobject"
 )
 
 // workloads is what the checks need to know about a rendered chart.
@@ -44,12 +44,9 @@ func parseWorkloads(rendered []byte) (*workloads, error) {
 	if w.controller.Name == "" {
 		return nil, errors.New("with these values, the chart installs no controller")
 	}
-	if lists, ok := cluster.Args(w.controllerContainer().Args).Value("chart-objects"); ok {
-		if err := json.Unmarshal([]byte(lists), &w.lists); err != nil {
-			return nil, fmt.Errorf("parse the controller's --chart-objects: %w", err)
-		}
-	}
-	return w, nil
+	lists, _ := cluster.Args(w.controllerContainer().Args).Value("chart-objects")
+	w.lists.Values, err = chartobject.Parse(lists)
+	return w, err
 }
 
 func (w *workloads) add(object *unstructured.Unstructured) error {

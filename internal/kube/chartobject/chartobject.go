@@ -55,14 +55,15 @@ func IsCurrent(stored, want metav1.Object) bool {
 	return stored.GetLabels()[api.LabelChartValueHash] == want.GetLabels()[api.LabelChartValueHash]
 }
 
-// CreatedFor reports whether the controller created an object for the named value. It is false for a user's copy, which
-// has the labels of the original but another name.
-func CreatedFor(value string, object metav1.Object) bool {
+// createdFor returns the value for which the controller created an object, or "" if there is none. A user's copy has
+// none: it has the labels of the original, but another name.
+func createdFor(object metav1.Object) string {
 	labels := object.GetLabels()
-	if labels[LabelManagedBy] != Manager || labels[api.LabelChartValue] != value {
-		return false
+	isOriginal := strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName()))
+	if labels[LabelManagedBy] != Manager || !isOriginal {
+		return ""
 	}
-	return strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName()))
+	return labels[api.LabelChartValue]
 }
 
 func shortHash(text string) string {

@@ -97,9 +97,9 @@ spec:
             {{- if include "herald.deadNodes" . }}
             - --dead-nodes
             {{- end }}
-            {{- with include "herald.objects" . | fromJson }}
+            {{- with include "herald.objectsFlag" . }}
             - |-
-              {{- print "--chart-objects=" (toPrettyJson .) | nindent 14 }}
+              {{- nindent 14 . }}
             {{- end }}
             {{- with include "herald.valuesHash" . }}
             - --chart-values-hash={{ . }}

@@ -1,4 +1,4 @@
-{{- $objects := include "herald.objects" . | fromJson }}
+{{- $objects := include "herald.objectNames" . | fromJson }}
 {{- if and $objects (include "herald.policies" .) }}
 {{- /* RBAC cannot limit deletion to the objects that were removed from the values, because their names are gone. */}}
 {{- $name := printf "%s-prune" (include "herald.fullname" .) }}

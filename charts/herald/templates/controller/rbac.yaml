@@ -90,14 +90,14 @@ rules:
     resourceNames: [herald-chart-values]
     verbs: [get]
   {{- end }}
-  {{- range $value, $entries := include "herald.objects" . | fromJson }}
-  {{- if $entries }}
+  {{- range $value, $names := include "herald.objectNames" . | fromJson }}
+  {{- if $names }}
   - apiGroups: [metallb.io]
     # With server-side apply, "create" too is limited to these names.
     resources: [{{ lower $value }}]
     resourceNames:
-      {{- range $entries }}
-      - {{ quote .name }}
+      {{- range $names }}
+      - {{ quote . }}
       {{- end }}
     verbs: [create, patch]
   {{- end }}
