@@ -129,8 +129,7 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 const adviceResume = "Run the command again to resume"
 
 const adviceFinish = `MetalLB is stopped, but still installed, so --back can roll back.
-Once you have tested your Services, run this command again with --finish to delete MetalLB.
-Do not use "helm uninstall metallb" or "kubectl delete -f" for that: they delete the CRDs, and with them all pools.`
+Once you have tested your Services, run this command again with --finish to delete MetalLB.`
 
 // run describes the steps and, unless this is a dry run, performs them after confirmation. If a step fails, the error
 // ends with the advice.

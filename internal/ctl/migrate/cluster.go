@@ -87,6 +87,8 @@ const (
 	kindDaemonSet          kind = "apps/v1/DaemonSet"
 	kindDeployment         kind = "apps/v1/Deployment"
 	kindWebhooks           kind = "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration"
+	kindPolicy             kind = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"
+	kindPolicyBinding      kind = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding"
 	kindCRD                kind = "apiextensions.k8s.io/v1/CustomResourceDefinition"
 	kindLease              kind = "coordination.k8s.io/v1/Lease"
 	kindNetworkPolicy      kind = "networking.k8s.io/v1/NetworkPolicy"

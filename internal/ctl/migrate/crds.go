@@ -21,13 +21,12 @@ import (
 // crd is a CustomResourceDefinition. It is unstructured so that a backup keeps fields that heraldctl does not know.
 type crd = unstructured.Unstructured
 
-// backup is the content of the rollback file, which holds MetalLB's CRDs from before Herald's replaced them. It is a
-// List that kubectl replace also accepts. YAML keys are sorted, so kind is on the last line, and a truncated file lacks
-// it.
+// backup is a List that kubectl accepts. The rollback file is one, with MetalLB's CRDs from before Herald's replaced
+// them. YAML keys are sorted, so kind is on the last line, and a truncated file lacks it.
 type backup struct {
-	APIVersion string `json:"apiVersion"`
-	Items      []*crd `json:"items"`
-	Kind       string `json:"kind"`
+	APIVersion string                       `json:"apiVersion"`
+	Items      []*unstructured.Unstructured `json:"items"`
+	Kind       string                       `json:"kind"`
 }
 
 // isHeraldPoolCRD reports whether the IPAddressPool CRD is Herald's. MetalLB's has no quotas field.
@@ -66,21 +65,36 @@ func saveCRDs(f Found, path string) action {
 				d.SetManagedFields(nil)
 				saved.Items = append(saved.Items, d)
 			}
-			return writeBackup(f, path, saved)
+			return writeBackup(path, saved, func(written string) error {
+				_, err := readBackup(f, written)
+				return err
+			})
 		},
 	}
 }
 
-// checkReplaceable fails if path exists and is anything but a backup of this cluster.
+// checkReplaceable fails if a migration would overwrite anything but a backup of this cluster.
 func checkReplaceable(f Found, path string) error {
-	if _, err := readBackup(f, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	_, err := readBackup(f, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = requireAbsent(configurationPath(path))
+	}
+	if err != nil {
 		return fmt.Errorf("%w; choose another file with --saved", err)
 	}
 	return nil
 }
 
-// writeBackup writes a temporary file, verifies it, and then renames it to path.
-func writeBackup(f Found, path string, saved backup) error {
+func requireAbsent(path string) error {
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("%s already exists", path)
+	}
+	return nil
+}
+
+// writeBackup writes a temporary file, verifies it, and then renames it to path. Only the user can read it, because a
+// BGPPeer may have a password.
+func writeBackup(path string, saved backup, verify func(path string) error) error {
 	data, err := yaml.Marshal(saved)
 	if err != nil {
 		return err
@@ -99,7 +113,7 @@ func writeBackup(f Found, path string, saved backup) error {
 	if err := errors.Join(err, temporary.Sync(), temporary.Close()); err != nil {
 		return err
 	}
-	if _, err := readBackup(f, temporary.Name()); err != nil {
+	if err := verify(temporary.Name()); err != nil {
 		return fmt.Errorf("verify the backup: %w", err)
 	}
 	if err := os.Rename(temporary.Name(), path); err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/status"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 var errInjected = errors.New("injected failure")
@@ -264,6 +265,10 @@ func (c *fakeCluster) Patch(_ context.Context, obj client.Object, patch client.P
 		}
 	})
 }
+
+var fakeScheme = kube.NewScheme()
+
+func (*fakeCluster) Scheme() *runtime.Scheme { return fakeScheme }
 
 func (*fakeCluster) IsObjectNamespaced(runtime.Object) (bool, error) { return true, nil }
 

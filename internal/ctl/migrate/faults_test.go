@@ -128,7 +128,7 @@ func (r *recoveryTest) readSaved() []byte {
 
 // run runs a migration with the given content in the rollback file.
 func (r *recoveryTest) run(c *fakeCluster, goal Goal, saved []byte) error {
-	c.must(os.RemoveAll(r.saved))
+	c.must(errors.Join(os.RemoveAll(r.saved), os.RemoveAll(configurationPath(r.saved))))
 	if saved != nil {
 		c.must(os.WriteFile(r.saved, saved, 0o600))
 	}

@@ -456,8 +456,9 @@ func (f Found) String() string {
 		b.WriteString("\nIt has no speakers, so Herald will also run without speakers and only assign IPs.")
 	}
 	if f.Subchart {
-		fmt.Fprintf(&b, "\nThe release %s stays, because MetalLB seems to be a subchart of it. Do not uninstall it: "+
-			"that deletes all pools. After --finish, remove MetalLB from its chart.", f.Release)
+		fmt.Fprintf(&b, "\nThe release %s stays, because MetalLB seems to be a subchart of it. After --finish, "+
+			"remove MetalLB from its chart, and then delete ValidatingAdmissionPolicy %s and its binding.",
+			f.Release, guardName)
 	}
 	if len(f.OtherFRR) > 0 {
 		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",

@@ -58,7 +58,7 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 	f, err := find(ctx, m.Cluster)
 	if errors.Is(err, errFinished) && m.Goal == Finish {
 		fmt.Fprintf(out, "%v.\n", err)
-		return nil, nil
+		return finishWithoutWorkloads(ctx, m.Client)
 	}
 	if errors.Is(err, errFinished) && m.Goal == Rollback {
 		return nil, fmt.Errorf("cannot roll back: %w. After --finish, MetalLB has to be installed again", err)

@@ -90,7 +90,11 @@ func saveDefinitions(f Found, r release, hasBackup bool) Step {
 		Title: "Validate the chart, and save MetalLB's CRDs for a rollback",
 		// While MetalLB is running, an earlier backup is refreshed: MetalLB may have been upgraded since.
 		done: f.HasHeraldCRDs || (hasBackup && f.Controller.Stopped),
-		do:   []action{r.validate(sideBySideValues()...), saveCRDs(f, r.options.Saved)},
+		do: []action{
+			r.validate(sideBySideValues()...),
+			saveCRDs(f, r.options.Saved),
+			saveConfiguration(f, r.options.Saved),
+		},
 	}
 }
 
@@ -119,8 +123,8 @@ func replaceDefinitions(f Found, r release, hasBackup bool) Step {
 		// An earlier run may have stopped between two CRDs. Once Herald is installed, all are replaced.
 		done:      f.HasHeraldCRDs && f.Herald.exists(),
 		needsUndo: f.HasHeraldCRDs || (hasBackup && f.Controller.Stopped),
-		do:        []action{installCRDs(r)},
-		undo:      []action{restoreCRDs(f, r.options.Saved)},
+		do:        []action{installCRDs(r), installGuard(f)},
+		undo:      append(removeGuard(), restoreCRDs(f, r.options.Saved)),
 	}
 }
 
@@ -254,8 +258,10 @@ func checkHerald(r release, tookOver bool) Step {
 	}
 }
 
+const titleDeleteMetalLB = "Delete what is left of MetalLB. This cannot be rolled back"
+
 func deleteMetalLB(f Found) Step {
-	s := Step{Title: "Delete what is left of MetalLB. This cannot be rolled back"}
+	s := Step{Title: titleDeleteMetalLB}
 	// One of MetalLB's workloads is deleted last, because find needs it to locate the rest after an interruption.
 	last := f.Controller.ref
 	if f.Speaker.exists() {
@@ -268,5 +274,8 @@ func deleteMetalLB(f Found) Step {
 		}
 	}
 	s.do = append(s.do, remove(last))
+	if !f.Subchart { // otherwise the release stays, and still has the CRDs
+		s.do = append(s.do, removeGuard()...)
+	}
 	return s
 }

@@ -66,7 +66,7 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, r release, steps []Ste
 			checkSaved(f, m.Saved),
 			checkNodes(ctx, m.Client),
 			rehearseSteps(ctx, dryRun, steps),
-			rehearseCRDs(ctx, dryRun, r),
+			rehearseCRDs(ctx, dryRun, f, r),
 			rehearseRelease(ctx, dryRun, f.Namespace, objects),
 		)
 	}
@@ -190,10 +190,14 @@ func rehearseSteps(ctx context.Context, dryRun Cluster, steps []Step) error {
 	return errors.Join(errs...)
 }
 
-// rehearseCRDs verifies that the API server accepts Herald's CRDs in place of MetalLB's.
-func rehearseCRDs(ctx context.Context, dryRun Cluster, r release) error {
+// rehearseCRDs verifies that the API server accepts Herald's CRDs in place of MetalLB's, and their guard.
+func rehearseCRDs(ctx context.Context, dryRun Cluster, f Found, r release) error {
 	if err := installCRDs(r).run(ctx, dryRun); err != nil {
 		return fmt.Errorf("cannot replace the CRDs: %w", err)
+	}
+	guard := installGuard(f)
+	if err := guard.run(ctx, dryRun); err != nil {
+		return fmt.Errorf("cannot replace the CRDs: %s: %w", guard.description, err)
 	}
 	return nil
 }
