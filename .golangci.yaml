@@ -142,6 +142,7 @@ linters:
             - github.com/heraldlb/herald/internal/ctl/helm
             - github.com/heraldlb/herald/internal/ctl/poll
             - github.com/heraldlb/herald/internal/ctl/render
+            - github.com/heraldlb/herald/internal/ctl/rollout
             - github.com/heraldlb/herald/internal/ctl/status
           deny:
             - {pkg: github.com/heraldlb/herald/internal/ctl/, desc: "connect these commands in cli"}

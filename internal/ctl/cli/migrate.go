@@ -195,15 +195,7 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 	target.AwaitHealthy = func(ctx context.Context, out io.Writer, namespace string, scope status.Scope) error {
 		return status.AwaitHealthy(ctx, out, view, namespace, scope)
 	}
-	kubectlFlags := m.source.printedFlagsFor("kubectl").text
-	target.ControllerHoldup = func(ctx context.Context, namespace, deployment string) string {
-		herald := install.Cluster{Client: target.Client, Namespace: namespace}
-		return herald.ControllerHoldup(ctx, deployment, kubectlFlags).Text
-	}
-	target.SpeakerHoldup = func(ctx context.Context, namespace, daemonSet string) string {
-		herald := install.Cluster{Client: target.Client, Namespace: namespace}
-		return herald.SpeakerHoldup(ctx, daemonSet, kubectlFlags).Text
-	}
+	target.KubectlFlags = m.source.printedFlagsFor("kubectl").text
 	target.View = func(ctx context.Context, found migrate.Found) (*ctl.View, error) {
 		return readView(ctx, view, found)
 	}

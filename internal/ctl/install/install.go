@@ -5,7 +5,6 @@
 package install
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +24,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/ctl/poll"
+	"github.com/heraldlb/herald/internal/ctl/rollout"
 )
 
 const labelPodSecurity = "pod-security.kubernetes.io/enforce"
@@ -174,17 +174,11 @@ func (in *Installer) checkCluster(ctx context.Context, p *Plan) {
 // the inventory's warning about them remains.
 func (in *Installer) checkNodes(ctx context.Context, p *Plan) preflight.Result {
 	result := p.inventory.checkNodes(p.workloads.ignoresExcludeLabel())
-	set, unready, err := in.readSpeakers(ctx, p.workloads.speaker.Name)
-	if err != nil || len(unready.stranded) == 0 {
-		return result
-	}
-	// Predict the DaemonSet after the upgrade. The live template has defaults, so compare with Helm's record of it.
-	set.Spec = p.workloads.speaker.Spec
+	// The live template has defaults, so compare with Helm's record of it.
+	spec := p.workloads.speaker.Spec
 	installed, err := in.Helm.installedWorkloads(ctx)
-	if err == nil && !equality.Semantic.DeepEqual(installed.speaker.Spec.Template, set.Spec.Template) {
-		set.Status.UpdatedNumberScheduled = 0
-	}
-	if failure, blocked := in.checkStranded(ctx, set, unready.stranded, in.Helm.KubectlFlags); blocked {
+	restarts := err == nil && !equality.Semantic.DeepEqual(installed.speaker.Spec.Template, spec.Template)
+	if failure, blocked := in.rolloutOf(p.workloads).CheckSpeakers(ctx, spec, restarts); blocked {
 		return failure
 	}
 	return result
@@ -341,31 +335,35 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 	}
 }
 
-// awaitRollout prints the progress until the rollout is done. It keeps waiting if a dead node blocks the rollout,
-// because the node may be rebooting, or the user may delete its Pod.
+func (in *Installer) rolloutOf(w *workloads) rollout.Rollout {
+	return rollout.Rollout{
+		Client:       in.Client,
+		Namespace:    in.Namespace,
+		Controller:   w.controller.Name,
+		Speakers:     w.speaker.Name,
+		KubectlFlags: in.Helm.KubectlFlags,
+	}
+}
+
+// awaitRollout prints the progress until the rollout is done.
 func (in *Installer) awaitRollout(ctx context.Context, p *Plan) error {
+	r := in.rolloutOf(p.workloads)
 	printed := ""
 	pending := "the rollout"
-	var holdup Holdup
-	err := poll.Until(ctx, in.Timeout, func() (string, error) {
-		state, err := in.rollout(ctx, p.workloads)
-		progress := state.progress
-		if err == nil {
+	var holdup rollout.Holdup
+	err := r.Await(ctx, in.Timeout, func(state rollout.State, readErr error) (string, error) {
+		progress := state.String()
+		if readErr == nil {
 			pending = "the rollout: " + progress
 		} else {
 			// The API server may be restarting, so keep waiting, but don't extend the timeout.
-			progress = err.Error()
+			progress = readErr.Error()
 		}
-		if !state.done {
-			holdup = in.holdup(ctx, p.workloads, state)
-			progress = strings.TrimSuffix(progress+"; "+holdup.Text, "; ")
-		}
+		holdup = r.Holdup(ctx, state)
+		progress = strings.TrimSuffix(progress+"; "+holdup.Text, "; ")
 		if progress != printed {
 			fmt.Fprintln(in.Out, "  "+strings.ReplaceAll(progress, "\n", "\n  "))
 			printed = progress
-		}
-		if state.done {
-			return "", nil
 		}
 		return pending, nil
 	})
@@ -380,17 +378,6 @@ func (in *Installer) awaitRollout(ctx context.Context, p *Plan) error {
 		return fmt.Errorf("%w\nTo undo the upgrade: %s", err, in.Helm.printed("rollback"))
 	}
 	return err
-}
-
-// holdup explains an unfinished rollout. A blocked controller comes first, because its fix also unblocks the speakers.
-func (in *Installer) holdup(ctx context.Context, w *workloads, state rolloutState) (holdup Holdup) {
-	if state.awaitsController {
-		holdup = in.ControllerHoldup(ctx, w.controller.Name, in.Helm.KubectlFlags)
-	}
-	if holdup.Blocked || !w.hasSpeakers() {
-		return holdup
-	}
-	return cmp.Or(in.SpeakerHoldup(ctx, w.speaker.Name, in.Helm.KubectlFlags), holdup)
 }
 
 func (in *Installer) ignores(name checkName) bool {

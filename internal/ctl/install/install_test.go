@@ -59,7 +59,7 @@ func TestAPIErrorsDoNotExtendTheTimeout(t *testing.T) {
 		in := Installer{Out: io.Discard, Cluster: Cluster{Client: failingClient{}, Timeout: time.Minute}}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
-		if err := in.awaitRollout(ctx, &Plan{workloads: &workloads{}}); !errors.Is(err, poll.ErrTimeout) {
+		if err := in.awaitRollout(ctx, &Plan{workloads: &newDeadNode().workloads}); !errors.Is(err, poll.ErrTimeout) {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -121,34 +121,3 @@ func remove(r ref) action {
 		},
 	}
 }
-
-func awaitRollout(r ref) action {
-	return awaitWorkload("wait for the rollout of "+r.String(), r, (*object).rolledOut)
-}
-
-// awaitFirstPod waits until a DaemonSet has a ready Pod. It does not work for a Deployment.
-func awaitFirstPod(r ref) action {
-	hasReadyPod := func(o *object) bool { return o.Status.NumberReady > 0 }
-	return awaitWorkload(fmt.Sprintf("wait until %s has a ready Pod", r), r, hasReadyPod)
-}
-
-func awaitNoPods(r ref) action {
-	return awaitWorkload(fmt.Sprintf("wait until %s has no Pods", r), r, (*object).hasNoPods)
-}
-
-// awaitWorkload returns an action that waits until a Deployment or DaemonSet meets a condition. The function that it
-// passes to poll.Until returns what it is waiting for, or "" when it is done.
-func awaitWorkload(description string, r ref, condition func(*object) bool) action {
-	return action{
-		description: description,
-		run: func(ctx context.Context, c Cluster) error {
-			return poll.Until(ctx, defaultTimeout, func() (string, error) {
-				o, err := get[object](ctx, c.Client, r)
-				if condition(&o) {
-					return "", err
-				}
-				return "its Pods; check them and their nodes", err
-			})
-		},
-	}
-}

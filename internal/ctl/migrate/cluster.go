@@ -29,16 +29,14 @@ import (
 type Cluster struct {
 	// Server is the URL of the API server, for messages.
 	Server string
+	// KubectlFlags select the cluster in commands that are printed for the user.
+	KubectlFlags string
 	// Client must use discovery, because a migration also reads the kinds of other projects.
 	Client client.Client
 	Helm   helm.Runner
 	Exec   Executor
 	// AwaitHealthy is status.AwaitHealthy for this cluster.
 	AwaitHealthy func(ctx context.Context, out io.Writer, namespace string, scope status.Scope) error
-	// SpeakerHoldup says what the rollout of Herald's speakers is waiting for, or returns "" if that is unknown.
-	SpeakerHoldup func(ctx context.Context, namespace, daemonSet string) string
-	// ControllerHoldup does the same for Herald's controller.
-	ControllerHoldup func(ctx context.Context, namespace, deployment string) string
 	// View reads the cluster, and plans it as Herald would with MetalLB's namespace and flags.
 	View func(ctx context.Context, f Found) (*ctl.View, error)
 	// Warn reports a problem that does not stop the migration.

@@ -15,16 +15,19 @@ import (
 	"testing"
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/rollout"
 	"github.com/heraldlb/herald/internal/ctl/status"
 	"github.com/heraldlb/herald/internal/kube"
 )
@@ -82,8 +85,6 @@ func (c *fakeCluster) cluster() Cluster {
 	warn := func(message string) { c.warnings = append(c.warnings, message) }
 	return Cluster{
 		Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy, View: c.view,
-		ControllerHoldup: func(context.Context, string, string) string { return "" },
-		SpeakerHoldup:    func(context.Context, string, string) string { return "" },
 	}
 }
 
@@ -179,6 +180,17 @@ func (c *fakeCluster) fields(key objectKey) (o *object) {
 	return o
 }
 
+// daemonSet returns a workload as a DaemonSet.
+func (c *fakeCluster) daemonSet(key objectKey) (set *appsv1.DaemonSet) {
+	c.must(json.Unmarshal([]byte(c.objects[key]), &set))
+	return set
+}
+
+// isReady reports whether a DaemonSet is running and rolled out.
+func (c *fakeCluster) isReady(key objectKey) bool {
+	return !workloadOf(c.fields(key)).Stopped && rollout.OfDaemonSet(c.daemonSet(key)).Done()
+}
+
 func (c *fakeCluster) merge(key objectKey, patch string) {
 	merged, err := jsonpatch.MergePatch([]byte(c.objects[key]), []byte(patch))
 	c.must(err)
@@ -200,25 +212,38 @@ func (c *fakeCluster) finishRollout(key objectKey) {
 	c.merge(key, fmt.Sprintf(`{"status": {"observedGeneration": %d,
 		"replicas": %[2]d, "updatedReplicas": %[2]d, "availableReplicas": %[2]d,
 		"desiredNumberScheduled": %[2]d, "currentNumberScheduled": %[2]d, "updatedNumberScheduled": %[2]d,
-		"numberReady": %[2]d, "numberAvailable": %[2]d}}`, o.Metadata.Generation, pods))
+		"numberReady": %[2]d, "numberAvailable": %[2]d}}`, c.daemonSet(key).Generation, pods))
 	if c.heraldCrashes && key == metallbSpeakerKey && c.objects[heraldSpeakerKey] != "" {
 		c.merge(key, `{"status": {"desiredNumberScheduled": 2}}`) // an old Herald Pod holds the second node's ports
 	}
 }
 
 // Get finishes a rollout only after it has been polled, so that a missing wait is noticed.
-func (c *fakeCluster) Get(_ context.Context, _ client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
-	u := obj.(*unstructured.Unstructured)
+func (c *fakeCluster) Get(_ context.Context, name client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
+	gvk, err := apiutil.GVKForObject(obj, fakeScheme)
+	c.must(err)
+	obj.GetObjectKind().SetGroupVersionKind(gvk)
+	obj.SetNamespace(name.Namespace)
+	obj.SetName(name.Name)
 	return c.serveObject("get", obj, nil, func(key objectKey) {
-		*u = c.load(key, u.GetAPIVersion())
+		stored := c.load(key, gvk.GroupVersion().String())
+		if u, ok := obj.(*unstructured.Unstructured); ok {
+			*u = stored
+		} else {
+			c.must(runtime.DefaultUnstructuredConverter.FromUnstructured(stored.Object, obj))
+		}
 		if key.isWorkload() {
 			c.finishRollout(key)
 		}
 	})
 }
 
+// List returns nothing for the typed lists that explain a holdup. Those are best effort, so they get no faults.
 func (c *fakeCluster) List(_ context.Context, into client.ObjectList, opts ...client.ListOption) error {
-	l := into.(*unstructured.UnstructuredList)
+	l, ok := into.(*unstructured.UnstructuredList)
+	if !ok {
+		return nil
+	}
 	itemKind := strings.TrimSuffix(l.GetKind(), "List")
 	namespace := new(client.ListOptions).ApplyOptions(opts).Namespace
 	return c.serve("list "+itemKind, func() error {
@@ -291,11 +316,12 @@ const (
 	heraldBinding    = `{"kind": "ClusterRoleBinding", "metadata": {"name": "herald-speaker"}, "subjects": [{"namespace": "lb"}]}`
 	heraldController = `{"apiVersion": "apps/v1", "kind": "Deployment",
   "metadata": {"name": "herald-controller", "namespace": "lb", "generation": 1,
-    "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "controller"}}}`
+    "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "controller"}},
+  "spec": {"selector": {}}}`
 	heraldSpeaker = `{"apiVersion": "apps/v1", "kind": "DaemonSet",
   "metadata": {"name": "herald-speaker", "namespace": "lb", "generation": 1,
     "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}},
-  "spec": {"template": {"spec": {"containers": [{"ports": [{"name": "memberlist-tcp", "containerPort": %d}]}]}}}}`
+  "spec": {"selector": {}, "template": {"spec": {"containers": [{"ports": [{"name": "memberlist-tcp", "containerPort": %d}]}]}}}}`
 	heraldOnTaintedNode = `{"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "tainted"},
   "metadata": {"name": "herald-speaker-a", "namespace": "lb",
     "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}}}`
@@ -364,7 +390,7 @@ func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]by
 func (c *fakeCluster) drop(obj client.Object) { delete(c.objects, keyFor(obj)) }
 
 func (c *fakeCluster) upgradeRelease(args []string) error {
-	metalLBRuns := c.objects[metallbSpeakerKey] != "" && !c.fields(metallbSpeakerKey).hasNoPods()
+	metalLBRuns := c.objects[metallbSpeakerKey] != "" && !hasNoPods(c.daemonSet(metallbSpeakerKey))
 	switch {
 	case metalLBRuns && !slices.Contains(args, sideBySideFlag): // Helm would succeed, but the speakers would crash
 		return errors.New("MetalLB's speakers still use the default ports")

@@ -144,7 +144,7 @@ func (r *recoveryTest) verify(name string, failed *fakeCluster) {
 	r.seen[state] = true
 
 	if r.hasSpeakers && failed.objects[heraldSpeakerKey] == "" {
-		if speaker := failed.fields(metallbSpeakerKey); workloadOf(speaker).Stopped || !speaker.rolledOut() {
+		if !failed.isReady(metallbSpeakerKey) {
 			r.t.Errorf("%s: no speakers are running", name)
 		}
 	}
@@ -235,7 +235,7 @@ func checkFinished(t *testing.T, c *fakeCluster, hasSpeakers bool) {
 	if !hasSpeakers {
 		return
 	}
-	if herald := workloadOf(c.fields(heraldSpeakerKey)); !herald.Ready || herald.Port != defaultPort {
-		t.Errorf("Herald's speakers: ready = %t, port = %d", herald.Ready, herald.Port)
+	if port := workloadOf(c.fields(heraldSpeakerKey)).Port; !c.isReady(heraldSpeakerKey) || port != defaultPort {
+		t.Errorf("Herald's speakers: ready = %t, port = %d", c.isReady(heraldSpeakerKey), port)
 	}
 }

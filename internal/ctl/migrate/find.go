@@ -113,8 +113,7 @@ type Workload struct {
 	template corev1.PodTemplateSpec
 	// HasPods is true until all Pods of a DaemonSet are gone.
 	HasPods bool
-	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date, and for Herald's controller once
-	// it is rolled out. It is never set for MetalLB's controller.
+	// Ready is true if the workload is rolled out, and has Pods. It is never set for MetalLB's controller.
 	Ready bool
 	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
 	Stopped bool
@@ -175,6 +174,9 @@ func find(ctx context.Context, c Cluster) (Found, error) {
 	}
 	for i := range workloads {
 		f.addHeraldOrFRR(&workloads[i])
+	}
+	if err := f.inspectRollouts(ctx, c); err != nil {
+		return f, err
 	}
 	if err := f.findDefinitions(ctx, api); err != nil {
 		return f, err
@@ -247,7 +249,7 @@ func (f *Found) addHeraldOrFRR(o *object) {
 	needsFRR := !f.FRR.exists() && strings.HasPrefix(f.BGP, "frr-k8s")
 	switch {
 	case o.isHeraldController() && sameNamespace && f.controllerOnly():
-		f.Herald = Workload{ref: o.ref(), Ready: o.rolledOut()}
+		f.Herald = Workload{ref: o.ref()}
 	case o.Kind != "DaemonSet":
 	case o.component() == "frr-k8s" && (sameNamespace || needsFRR):
 		f.FRR = workloadOf(o)
@@ -259,16 +261,7 @@ func (f *Found) addHeraldOrFRR(o *object) {
 func workloadOf(o *object) Workload {
 	_, selectsNoNode := o.Spec.Template.Spec.NodeSelector[labelStopped]
 	scaledToZero := o.Spec.Replicas != nil && *o.Spec.Replicas == 0
-	st := o.Status
-	allReady := st.NumberReady > 0 && st.NumberReady == st.DesiredNumberScheduled
-	upToDate := st.ObservedGeneration == o.Metadata.Generation && st.NumberReady == st.UpdatedNumberScheduled
-	w := Workload{
-		ref:      o.ref(),
-		template: o.Spec.Template,
-		HasPods:  !o.hasNoPods(),
-		Ready:    allReady && upToDate,
-		Stopped:  selectsNoNode || scaledToZero,
-	}
+	w := Workload{ref: o.ref(), template: o.Spec.Template, Stopped: selectsNoNode || scaledToZero}
 	for _, c := range o.Spec.Template.Spec.Containers {
 		for _, p := range c.Ports {
 			if kube.IsGossipPort(p) {

@@ -35,7 +35,7 @@ func TestForcedRollbackRemovesCrashingHerald(t *testing.T) {
 		if c.objects[heraldSpeakerKey] != "" {
 			t.Error("Herald is still installed")
 		}
-		if speaker := workloadOf(c.fields(metallbSpeakerKey)); speaker.Stopped || !speaker.Ready {
+		if !c.isReady(metallbSpeakerKey) || !hasReadyPod(c.daemonSet(metallbSpeakerKey)) {
 			t.Error("MetalLB's speakers are not running")
 		}
 	})

@@ -7,7 +7,6 @@ import (
 	"regexp"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 )
 
 const (
@@ -25,7 +24,6 @@ type object struct {
 		Name, Namespace string
 		Labels          map[string]string
 		Annotations     map[string]string
-		Generation      int64
 	}
 	Subjects []struct{ Namespace string }
 	Data     map[string]string
@@ -37,39 +35,10 @@ type object struct {
 		// Fields of a Pod.
 		NodeName string
 	}
-	Status struct {
-		ObservedGeneration int64
-
-		// Fields of a Deployment.
-		Replicas, UpdatedReplicas, AvailableReplicas int
-
-		// Fields of a DaemonSet.
-		DesiredNumberScheduled, CurrentNumberScheduled, UpdatedNumberScheduled int
-		NumberReady, NumberAvailable, NumberMisscheduled                       int
-	}
 }
 
 func (o *object) ref() ref {
 	return ref{kind(o.APIVersion + "/" + o.Kind), o.Metadata.Namespace, o.Metadata.Name}
-}
-
-// rolledOut reports whether all Pods of a Deployment or DaemonSet are up to date and available.
-func (o *object) rolledOut() bool {
-	s := o.Status
-	if s.ObservedGeneration < o.Metadata.Generation {
-		return false
-	}
-	if o.Kind == "DaemonSet" {
-		return min(s.UpdatedNumberScheduled, s.NumberAvailable) >= s.DesiredNumberScheduled
-	}
-	noOldPods := s.Replicas == s.UpdatedReplicas
-	return noOldPods && min(s.UpdatedReplicas, s.AvailableReplicas) >= ptr.Deref(o.Spec.Replicas, 1)
-}
-
-// hasNoPods reports whether all Pods of a DaemonSet are gone.
-func (o *object) hasNoPods() bool {
-	s := o.Status
-	return s.ObservedGeneration >= o.Metadata.Generation && s.CurrentNumberScheduled+s.NumberMisscheduled == 0
 }
 
 // component returns the component label: MetalLB's chart uses the recommended label, and its manifests a short one.

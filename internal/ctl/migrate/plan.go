@@ -189,7 +189,7 @@ func stopSpeakers(f Found, r release) Step {
 		}
 	}
 	check := &announcementCheck{found: f}
-	awaitHerald := []action{
+	checkReadiness := []action{
 		r.awaitController(), // the previous step counts as done as soon as the speakers are ready
 		checkSpeakerNodes(f.Speaker),
 		// This takes at least 3 s, in which Herald also detects which nodes announce the VIPs. Its BGP sessions are
@@ -212,7 +212,7 @@ func stopSpeakers(f Found, r release) Step {
 		needsUndo: f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready,
 		// MetalLB's Pods must be gone. A speaker would recreate its FRRConfiguration, and after the next step Herald
 		// would mistake a remaining BGP session for the CNI's, and back off for minutes.
-		do:       slices.Concat(awaitHerald, stop, awaitStop, removePeers, []action{awaitVIPs}),
+		do:       slices.Concat(checkReadiness, stop, awaitStop, removePeers, []action{awaitVIPs}),
 		rehearse: slices.Concat(stop, removePeers),
 		undo:     slices.Concat(start, awaitStart),
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -157,57 +156,12 @@ func (r release) completePending(ctx context.Context, c Cluster, latest helm.Met
 	return err
 }
 
-// holdupPrinter prints what holds up a rollout, whenever that changes.
-type holdupPrinter struct {
-	out  io.Writer
-	last string
-}
-
-func (p *holdupPrinter) print(holdup string) {
-	if holdup != "" && holdup != p.last {
-		fmt.Fprintln(p.out, "     "+strings.ReplaceAll(holdup, "\n", "\n     "))
-		p.last = holdup
-	}
-}
-
-// awaitController waits for the rollout of the controller, and prints what holds it up.
 func (r release) awaitController() action {
-	controller := ref{kindDeployment, r.namespace, releaseName + "-controller"}
-	return action{
-		description: "wait for the rollout of " + controller.String(),
-		run: func(ctx context.Context, c Cluster) error {
-			holdups := holdupPrinter{out: c.out}
-			return poll.Until(ctx, defaultTimeout, func() (string, error) {
-				o, err := get[object](ctx, c.Client, controller)
-				if err != nil || o.rolledOut() {
-					return "", err
-				}
-				holdups.print(c.ControllerHoldup(ctx, r.namespace, controller.name))
-				return "its Pods; check them and their nodes", nil
-			})
-		},
-	}
+	return awaitHerald(ref{kindDeployment, r.namespace, releaseName + "-controller"})
 }
 
-// awaitSpeakers waits for the rollout of the speakers, and prints what holds it up. Each updated node restarts the
-// timeout.
 func (r release) awaitSpeakers() action {
-	speakers := ref{kindDaemonSet, r.namespace, releaseName + "-speaker"}
-	return action{
-		description: "wait for the rollout of " + speakers.String(),
-		run: func(ctx context.Context, c Cluster) error {
-			holdups := holdupPrinter{out: c.out}
-			return poll.Until(ctx, defaultTimeout, func() (string, error) {
-				o, err := get[object](ctx, c.Client, speakers)
-				if err != nil || o.rolledOut() {
-					return "", err
-				}
-				holdups.print(c.SpeakerHoldup(ctx, r.namespace, speakers.name))
-				const format = "its Pods (see above): %d of %d are updated"
-				return fmt.Sprintf(format, o.Status.UpdatedNumberScheduled, o.Status.DesiredNumberScheduled), nil
-			})
-		},
-	}
+	return awaitHerald(ref{kindDaemonSet, r.namespace, releaseName + "-speaker"})
 }
 
 // awaitHealthy runs the heraldctl status checks.

@@ -10,62 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/poll"
 )
-
-// rolloutState is how far the rollout of both workloads has come. Its zero value is an unfinished rollout.
-type rolloutState struct {
-	// progress is for the user.
-	progress string
-	done     bool
-	// awaitsController is true if the controller is known to be one of the workloads that are not done.
-	awaitsController bool
-}
-
-// rollout describes the progress of both workloads, and reports whether all their Pods are up to date and ready,
-// except on dead nodes.
-func (c *Cluster) rollout(ctx context.Context, w *workloads) (state rolloutState, err error) {
-	var controller appsv1.Deployment
-	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(&w.controller), &controller); err != nil {
-		return state, err
-	}
-	var speaker appsv1.DaemonSet
-	if w.hasSpeakers() {
-		if err := c.Client.Get(ctx, client.ObjectKeyFromObject(&w.speaker), &speaker); err != nil {
-			return state, err
-		}
-	}
-	replicas := controller.Status
-	nodes := speaker.Status
-	if replicas.ObservedGeneration < controller.Generation || nodes.ObservedGeneration < speaker.Generation {
-		return rolloutState{progress: "starting"}, nil
-	}
-	// The status does not say which of the available Pods are outdated, so assume that all outdated Pods are available.
-	outdatedControllers := replicas.Replicas - replicas.UpdatedReplicas
-	controllers := max(0, replicas.AvailableReplicas-outdatedControllers)
-	outdatedSpeakers := nodes.CurrentNumberScheduled - nodes.UpdatedNumberScheduled
-	if speaker.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
-		outdatedSpeakers = 0 // the user restarts them
-	}
-	speakers := max(0, nodes.NumberAvailable-outdatedSpeakers)
-	state.progress = fmt.Sprintf("%d/%d controllers and %d/%d speakers ready",
-		controllers, *controller.Spec.Replicas, speakers, nodes.DesiredNumberScheduled)
-	// Kubernetes takes five minutes to replace a replica on a dead node, so settle for the others if there are any.
-	partlyAvailable := 0 < controllers && controllers < replicas.Replicas
-	if partlyAvailable && outdatedControllers == 0 {
-		unready, _ := c.unreadyPods(ctx, controller.Spec.Selector.MatchLabels) // best effort
-		isDeleted := func(pod corev1.Pod) bool { return pod.DeletionTimestamp != nil }
-		controllers += int32(len(slices.DeleteFunc(unready.stranded, isDeleted)))
-	}
-	state.awaitsController = controllers < *controller.Spec.Replicas
-	state.done = !state.awaitsController && speakers >= nodes.DesiredNumberScheduled
-	return state, nil
-}
 
 // explainTimeout adds to a timeout why a Pod with these labels is stuck. It returns other errors as they are.
 func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[string]string) error {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package install
+package rollout
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -41,16 +42,22 @@ func unreachableTaint() *corev1.Taint {
 	return &corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoSchedule}
 }
 
-func (c *Cluster) unreadyPods(ctx context.Context, labels map[string]string) (unready unreadyPods, err error) {
+func (r Rollout) pods(ctx context.Context, labels client.MatchingLabels) ([]corev1.Pod, error) {
+	var list corev1.PodList
+	err := r.Client.List(ctx, &list, client.InNamespace(r.Namespace), labels)
+	return list.Items, err
+}
+
+func (r Rollout) unreadyPods(ctx context.Context, selector *metav1.LabelSelector) (unready unreadyPods, err error) {
 	isUnreachable := func(t corev1.Taint) bool { return t.MatchTaint(unreachableTaint()) }
-	pods, err := c.pods(ctx, labels)
+	pods, err := r.pods(ctx, selector.MatchLabels)
 	for _, pod := range pods {
 		finished := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 		if cluster.PodReady(&pod) || finished || pod.Spec.NodeName == "" {
 			continue
 		}
 		var node corev1.Node
-		err := c.Client.Get(ctx, client.ObjectKey{Name: pod.Spec.NodeName}, &node)
+		err := r.Client.Get(ctx, client.ObjectKey{Name: pod.Spec.NodeName}, &node)
 		if client.IgnoreNotFound(err) != nil {
 			return unready, err
 		}
@@ -71,24 +78,30 @@ type Holdup struct {
 	Blocked bool
 }
 
-// ControllerHoldup is SpeakerHoldup for the controller's Deployment. Call it only while waiting for that.
-func (c *Cluster) ControllerHoldup(ctx context.Context, deployment, kubectlFlags string) Holdup {
-	controller := &appsv1.Deployment{}
-	err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: deployment}, controller)
-	if err != nil || controller.Status.ObservedGeneration < controller.Generation {
-		return Holdup{}
+// Holdup explains an unfinished rollout of Herald. It is best effort, and returns the zero value if it cannot read the
+// cluster. A blocked controller comes first, because its fix also unblocks the speakers.
+func (r Rollout) Holdup(ctx context.Context, s State) (holdup Holdup) {
+	if s.Controller.Observed && !s.Controller.Done() {
+		holdup = r.controllerHoldup(ctx, s.Deployment)
 	}
-	unready, err := c.unreadyPods(ctx, controller.Spec.Selector.MatchLabels)
+	if holdup.Blocked || s.DaemonSet == nil || s.Done() {
+		return holdup
+	}
+	return cmp.Or(r.speakerHoldup(ctx, s.DaemonSet), holdup)
+}
+
+func (r Rollout) controllerHoldup(ctx context.Context, controller *appsv1.Deployment) Holdup {
+	unready, err := r.unreadyPods(ctx, controller.Spec.Selector)
 	if err != nil {
 		return Holdup{}
 	}
-	isIrrelevant := func(pod corev1.Pod) bool { return !c.waitsFor(ctx, controller, &pod) }
+	isIrrelevant := func(pod corev1.Pod) bool { return !r.waitsFor(ctx, controller, &pod) }
 	if stranded := slices.DeleteFunc(unready.stranded, isIrrelevant); len(stranded) > 0 {
 		var fix string
 		if toleratesDeadNodes(&controller.Spec.Template.Spec) { // a new Pod could land on the same node
-			fix = adviseDeletingNodes(api.ComponentController, stranded, kubectlFlags)
+			fix = r.adviseDeletingNodes(api.ComponentController, stranded)
 		} else {
-			fix = c.adviseDeletingPods(ctx, controller.Spec.Selector, stranded, kubectlFlags)
+			fix = r.adviseDeletingPods(ctx, controller.Spec.Selector, stranded)
 		}
 		cause := "an unreachable node blocks the rollout of the controller: " + describePods(stranded)
 		return Holdup{Text: cause + "\n" + fix, Blocked: true}
@@ -101,7 +114,7 @@ func (c *Cluster) ControllerHoldup(ctx context.Context, deployment, kubectlFlags
 
 // waitsFor reports whether the rollout of a Deployment waits for one of its Pods that is not ready. A rolling update
 // goes on without the Pods of earlier revisions, and without those that are terminating.
-func (c *Cluster) waitsFor(ctx context.Context, deployment *appsv1.Deployment, pod *corev1.Pod) bool {
+func (r Rollout) waitsFor(ctx context.Context, deployment *appsv1.Deployment, pod *corev1.Pod) bool {
 	if deployment.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType && deployment.Status.Replicas == 0 {
 		return true // no new Pod is created until all old ones are gone
 	}
@@ -110,38 +123,47 @@ func (c *Cluster) waitsFor(ctx context.Context, deployment *appsv1.Deployment, p
 		return false
 	}
 	var replicaSet appsv1.ReplicaSet
-	if err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: owner.Name}, &replicaSet); err != nil {
+	if err := r.get(ctx, owner.Name, &replicaSet); err != nil {
 		return false
 	}
 	upToDate := replicaSet.Annotations[annotationRevision] == deployment.Annotations[annotationRevision]
 	return upToDate && pod.DeletionTimestamp == nil
 }
 
-// SpeakerHoldup explains the rollout of the speakers' DaemonSet. It is best effort, and returns the zero value if it
-// cannot read the cluster. kubectlFlags select the cluster in the commands that it suggests.
-func (c *Cluster) SpeakerHoldup(ctx context.Context, daemonSet, kubectlFlags string) Holdup {
-	set, unready, err := c.readSpeakers(ctx, daemonSet)
+func (r Rollout) speakerHoldup(ctx context.Context, set *appsv1.DaemonSet) Holdup {
+	unready, err := r.unreadyPods(ctx, set.Spec.Selector)
 	if err != nil {
 		return Holdup{}
 	}
-	if result, blocked := c.checkStranded(ctx, set, unready.stranded, kubectlFlags); blocked {
+	if result, blocked := r.checkStranded(ctx, set, unready.stranded); blocked {
 		return Holdup{Text: result.Message + "\n" + result.Fix, Blocked: true}
 	}
 	if len(unready.restarting) == 0 {
 		return Holdup{}
 	}
 	var sessions v1alpha1.BGPSessionList
-	_ = c.Client.List(ctx, &sessions, client.InNamespace(c.Namespace)) // best effort
+	_ = r.Client.List(ctx, &sessions, client.InNamespace(r.Namespace)) // best effort
 	return Holdup{Text: describeRestarting(unready.restarting, sessions.Items)}
 }
 
-func (c *Cluster) readSpeakers(ctx context.Context, daemonSet string) (*appsv1.DaemonSet, unreadyPods, error) {
+// CheckSpeakers predicts whether dead nodes would block the rollout of the speakers, once their DaemonSet has this
+// spec. restarts is true if the spec changes the Pods. Like Holdup, it is best effort.
+func (r Rollout) CheckSpeakers(
+	ctx context.Context, spec appsv1.DaemonSetSpec, restarts bool,
+) (failure preflight.Result, blocked bool) {
 	set := &appsv1.DaemonSet{}
-	if err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: daemonSet}, set); err != nil {
-		return nil, unreadyPods{}, err
+	if err := r.get(ctx, r.Speakers, set); err != nil {
+		return preflight.Result{}, false
 	}
-	unready, err := c.unreadyPods(ctx, set.Spec.Selector.MatchLabels)
-	return set, unready, err
+	unready, err := r.unreadyPods(ctx, set.Spec.Selector)
+	if err != nil {
+		return preflight.Result{}, false
+	}
+	set.Spec = spec
+	if restarts {
+		set.Status.UpdatedNumberScheduled = 0
+	}
+	return r.checkStranded(ctx, set, unready.stranded)
 }
 
 // describeRestarting names the nodes of the speakers, and the BGP sessions that a starting speaker waits for.
@@ -165,8 +187,8 @@ func describeRestarting(speakers []corev1.Pod, sessions []v1alpha1.BGPSession) s
 }
 
 // checkStranded reports whether the speakers on dead nodes keep a rollout from finishing, and how to get past them.
-func (c *Cluster) checkStranded(
-	ctx context.Context, set *appsv1.DaemonSet, stranded []corev1.Pod, kubectlFlags string,
+func (r Rollout) checkStranded(
+	ctx context.Context, set *appsv1.DaemonSet, stranded []corev1.Pod,
 ) (preflight.Result, bool) {
 	result := preflight.Result{
 		Severity: preflight.Failure,
@@ -177,9 +199,9 @@ func (c *Cluster) checkStranded(
 		return preflight.Result{}, false
 	case toleratesDeadNodes(&set.Spec.Template.Spec):
 		// The DaemonSet would recreate a deleted Pod, and wait for it whatever maxUnavailable is.
-		result.Fix = adviseDeletingNodes(api.ComponentSpeaker, stranded, kubectlFlags)
+		result.Fix = r.adviseDeletingNodes(api.ComponentSpeaker, stranded)
 	case exhaustsMaxUnavailable(set, len(stranded)):
-		result.Fix = c.adviseDeletingPods(ctx, set.Spec.Selector, stranded, kubectlFlags) + fmt.Sprintf("\n"+
+		result.Fix = r.adviseDeletingPods(ctx, set.Spec.Selector, stranded) + fmt.Sprintf("\n"+
 			"Or set the chart value speaker.updateStrategy.rollingUpdate.maxUnavailable=%d.\n"+
 			"With that value, the final status check still reports the Pod.", len(stranded)+1)
 	default:
@@ -211,19 +233,17 @@ func nodesOf(pods []corev1.Pod) []string {
 	return sets.List(nodes)
 }
 
-func adviseDeletingNodes(component string, stranded []corev1.Pod, kubectlFlags string) string {
+func (r Rollout) adviseDeletingNodes(component string, stranded []corev1.Pod) string {
 	return fmt.Sprintf("%s.tolerations covers unreachable nodes, so repair the node, or delete it:\n"+
-		"  kubectl%s delete node %s", component, kubectlFlags, strings.Join(nodesOf(stranded), " "))
+		"  kubectl%s delete node %s", component, r.KubectlFlags, strings.Join(nodesOf(stranded), " "))
 }
 
 // adviseDeletingPods returns a command that deletes the stranded Pods of one workload, and all other Pods of its
 // release on their nodes. Otherwise, those would block the next rollout, or fail the final status check.
-func (c *Cluster) adviseDeletingPods(
-	ctx context.Context, workload *metav1.LabelSelector, stranded []corev1.Pod, kubectlFlags string,
-) string {
+func (r Rollout) adviseDeletingPods(ctx context.Context, workload *metav1.LabelSelector, stranded []corev1.Pod) string {
 	release := maps.Clone(workload.MatchLabels)
 	delete(release, kube.LabelComponent)
-	others, _ := c.pods(ctx, release) // best effort
+	others, _ := r.pods(ctx, release) // best effort
 	deadNodes := nodesOf(stranded)
 	names := sets.New[string]()
 	for _, pod := range slices.Concat(stranded, others) {
@@ -233,7 +253,7 @@ func (c *Cluster) adviseDeletingPods(
 	}
 	const format = "Repair the node, or force-delete Herald's Pods on it:\n" +
 		"  kubectl%s delete pod %s --namespace %s --force"
-	return fmt.Sprintf(format, kubectlFlags, strings.Join(sets.List(names), " "), c.Namespace)
+	return fmt.Sprintf(format, r.KubectlFlags, strings.Join(sets.List(names), " "), r.Namespace)
 }
 
 // exhaustsMaxUnavailable reports whether a DaemonSet has outdated Pods, but may not replace any while this many others

@@ -1,15 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package install
+package rollout
 
 import (
-	"context"
-	"errors"
-	"io"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
@@ -18,11 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
-	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
-	"github.com/heraldlb/herald/internal/core/preflight"
-	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
@@ -34,10 +26,11 @@ With that value, the final status check still reports the Pod.`
 
 // stuckRollout is a cluster in which node1 is dead, and the speakers of two other nodes are outdated.
 type stuckRollout struct {
-	workloads
-	node   corev1.Node
-	pod    corev1.Pod // the speaker on node1
-	others []client.Object
+	controller appsv1.Deployment
+	speaker    appsv1.DaemonSet
+	node       corev1.Node
+	pod        corev1.Pod // the speaker on node1
+	others     []client.Object
 }
 
 func newStuckRollout() *stuckRollout {
@@ -46,14 +39,12 @@ func newStuckRollout() *stuckRollout {
 	r.node.Spec.Taints = []corev1.Taint{*unreachableTaint()}
 	r.pod = unreadyPod("speaker-a", "speaker", "node1")
 	r.speaker = appsv1.DaemonSet{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"},
 		ObjectMeta: componentMeta("speaker", "speaker"),
 		Status:     appsv1.DaemonSetStatus{DesiredNumberScheduled: 2, CurrentNumberScheduled: 2, NumberAvailable: 2},
 	}
 	r.speaker.Spec.Selector = &metav1.LabelSelector{MatchLabels: r.speaker.Labels}
 	r.speaker.Spec.Template.Spec.Containers = []corev1.Container{{Image: "speaker:v1"}}
 	r.controller = appsv1.Deployment{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "Deployment"},
 		ObjectMeta: componentMeta("controller", "controller"),
 		Spec:       appsv1.DeploymentSpec{Replicas: new(int32(2))},
 		Status:     appsv1.DeploymentStatus{Replicas: 2, UpdatedReplicas: 2, AvailableReplicas: 2},
@@ -88,23 +79,19 @@ func (r *stuckRollout) addSession(node, peer string, state v1alpha1.SessionState
 	})
 }
 
-// installer returns an Installer for a snapshot of the cluster, whose Helm release has the current workloads.
-func (r *stuckRollout) installer(t *testing.T) *Installer {
+// read returns the rollout in a snapshot of the cluster, and its state.
+func (r *stuckRollout) read(t *testing.T) (Rollout, State) {
 	t.Helper()
-	scheme := kube.NewScheme()
-	controller, controllerErr := yaml.Marshal(r.controller)
-	speaker, speakerErr := yaml.Marshal(r.speaker)
-	if err := errors.Join(appsv1.AddToScheme(scheme), controllerErr, speakerErr); err != nil {
+	api := fake.NewClientBuilder().WithScheme(kube.NewScheme()).WithObjects(r.others...).
+		WithObjects(&r.node, &r.pod, &r.speaker, &r.controller).Build()
+	rollout := Rollout{
+		Client: api, Namespace: "lb", Controller: "controller", Speakers: "speaker", KubectlFlags: " --context=prod",
+	}
+	state, err := rollout.Read(t.Context())
+	if err != nil {
 		t.Fatal(err)
 	}
-	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(r.others...).
-		WithObjects(&r.node, &r.pod, &r.speaker, &r.controller).Build()
-	in := &Installer{Out: io.Discard, Cluster: Cluster{Client: api, Namespace: "lb", Timeout: time.Minute}}
-	in.Helm.KubectlFlags = " --context=prod"
-	in.Helm.Runner = func(context.Context, io.Reader, ...string) ([]byte, error) {
-		return []byte(string(controller) + "---\n" + string(speaker)), nil
-	}
-	return in
+	return rollout, state
 }
 
 func TestSpeakerHoldup(t *testing.T) {
@@ -146,57 +133,13 @@ speaker.tolerations covers unreachable nodes, so repair the node, or delete it:
 			t.Parallel()
 			r := newStuckRollout()
 			tt.change(r)
-			in := r.installer(t)
-			got := in.SpeakerHoldup(t.Context(), "speaker", in.Helm.KubectlFlags)
+			rollout, state := r.read(t)
+			got := rollout.speakerHoldup(t.Context(), state.DaemonSet)
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
 	}
-}
-
-func TestDeadNodeRefusesOnlyARolloutThatItWouldBlock(t *testing.T) {
-	t.Parallel()
-	for name, tt := range map[string]struct {
-		updated               int32
-		image, maxUnavailable string
-		refused               bool
-	}{
-		"new image":             {2, "speaker:v2", "1", true},
-		"new image, with room":  {2, "speaker:v2", "2", false},
-		"no restart":            {2, "speaker:v1", "1", false},
-		"unfinished":            {1, "speaker:v1", "1", true},
-		"unfinished, with room": {1, "speaker:v1", "2", false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newStuckRollout()
-			r.speaker.Status.UpdatedNumberScheduled = tt.updated
-			in := r.installer(t)
-
-			next := newStuckRollout()
-			next.speakerContainer().Image = tt.image
-			next.setMaxUnavailable(tt.maxUnavailable)
-			plan := &Plan{workloads: &next.workloads, inventory: &inventory{}}
-			plan.inventory.nodes.Items = []corev1.Node{r.node}
-			if got := in.checkNodes(t.Context(), plan); (got.Severity == preflight.Failure) != tt.refused {
-				t.Errorf("got %+v, want refused: %t", got, tt.refused)
-			}
-		})
-	}
-}
-
-func TestBlockedRolloutNamesTheSpeakerAndAdvisesNoRollback(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		r := newStuckRollout()
-		r.others = append(r.others, new(unreadyPod("controller-a", "controller", "node1")))
-		err := r.installer(t).awaitRollout(t.Context(), &Plan{upgrade: true, workloads: &r.workloads})
-		want := strings.Replace(blockedByNode1, "delete pod ", "delete pod controller-a ", 1)
-		if !errors.Is(err, poll.ErrTimeout) || !strings.HasSuffix(err.Error(), "speakers ready\n"+want) {
-			t.Errorf("got %v", err)
-		}
-	})
 }
 
 const controllerBlockedByNode1 = `an unreachable node blocks the rollout of the controller: Pod controller-a on node node1
@@ -253,8 +196,9 @@ controller.tolerations covers unreachable nodes, so repair the node, or delete i
 			t.Parallel()
 			r := newStuckRollout()
 			tt.change(r, r.strandController())
-			in := r.installer(t)
-			got := in.ControllerHoldup(t.Context(), "controller", in.Helm.KubectlFlags)
+			rollout, state := r.read(t)
+			state.DaemonSet = nil
+			got := rollout.Holdup(t.Context(), state)
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
@@ -276,19 +220,16 @@ func TestRolloutBlamesTheControllerOnlyIfItWaitsForIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				r := newStuckRollout()
-				r.strandController()
-				r.controller.Status = tt.status
-				in := r.installer(t)
-				if tt.noSpeakers {
-					r.speaker = appsv1.DaemonSet{}
-				}
-				err := in.awaitRollout(t.Context(), &Plan{workloads: &r.workloads})
-				if !errors.Is(err, poll.ErrTimeout) || !strings.Contains(err.Error(), "blocks the rollout of the "+tt.want) {
-					t.Errorf("got %v", err)
-				}
-			})
+			r := newStuckRollout()
+			r.strandController()
+			r.controller.Status = tt.status
+			rollout, state := r.read(t)
+			if tt.noSpeakers {
+				state.DaemonSet = nil
+			}
+			if got := rollout.Holdup(t.Context(), state); !strings.Contains(got.Text, "blocks the rollout of the "+tt.want) {
+				t.Errorf("got %+v", got)
+			}
 		})
 	}
 }
@@ -315,26 +256,33 @@ func TestRolloutDoesNotWaitForAControllerOnADeadNode(t *testing.T) {
 				terminate(&pod)
 			}
 			r.others = append(r.others, &pod)
-			if state, err := r.installer(t).rollout(t.Context(), &r.workloads); state.done != tt.done || err != nil {
-				t.Errorf("done = %t, error = %v; want done = %t", state.done, err, tt.done)
+			if _, state := r.read(t); state.Done() != tt.done {
+				t.Errorf("done = %t, want %t", state.Done(), tt.done)
 			}
 		})
 	}
 }
 
-// Deleting the Pod of a dead node resumes the rollout, so the next upgrade checks the ports while speakers restart.
-func TestStartingSpeakerHoldsItsPortsUnlessItCrashes(t *testing.T) {
+func TestSpeakersAreRolledOut(t *testing.T) {
 	t.Parallel()
-	starting := unreadyPod("speaker-a", "speaker", "node1")
-	starting.Spec.Containers = []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 9120}}}}
-	crashing := *starting.DeepCopy()
-	crashing.Spec.NodeName = "node2"
-	crashing.Status.ContainerStatuses = []corev1.ContainerStatus{{
-		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}},
-	}}
-	c := Cluster{Client: podClient{pods: []corev1.Pod{starting, crashing}}}
-	got := c.speakerPorts(t.Context(), &newStuckRollout().workloads)
-	if len(got["node1"]) != 1 || len(got["node2"]) != 0 {
-		t.Errorf("got %v, want one port on node1", got)
+	for name, tt := range map[string]struct {
+		change func(*appsv1.DaemonSet)
+		want   bool
+	}{
+		"up to date":        {func(*appsv1.DaemonSet) {}, true},
+		"not observed yet":  {func(s *appsv1.DaemonSet) { s.Generation++ }, false},
+		"not available yet": {func(s *appsv1.DaemonSet) { s.Status.NumberAvailable-- }, false},
+		"outdated":          {func(s *appsv1.DaemonSet) { s.Status.UpdatedNumberScheduled-- }, false},
+		"outdated, by OnDelete": {func(s *appsv1.DaemonSet) {
+			s.Status.UpdatedNumberScheduled--
+			s.Spec.UpdateStrategy.Type = appsv1.OnDeleteDaemonSetStrategyType
+		}, true},
+	} {
+		set := &newStuckRollout().speaker
+		set.Status.UpdatedNumberScheduled = 2
+		tt.change(set)
+		if got := OfDaemonSet(set).Done(); got != tt.want {
+			t.Errorf("%s: done = %t, want %t", name, got, tt.want)
+		}
 	}
 }
