@@ -34,7 +34,7 @@ func newRoutedStage(t *testing.T, negotiated *metav1.Duration) *announceFixture 
 	s.objs.BGPAdvertisements = []*v1beta1.BGPAdvertisement{{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "all"}}}
 	s.objs.Peers = []*v1beta2.BGPPeer{{
 		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "tor"},
-		Spec:       v1beta1.BGPPeerSpec{MyASN: 64512, PeerASN: 64600, PeerAddress: "192.0.2.254", EnableGracefulRestart: true},
+		Spec:       v1beta1.BGPPeerSpec{MyASN: 64512, PeerASN: 64600, PeerAddress: "192.0.2.254"},
 	}}
 	s.endpoint()
 	s.session(v1alpha1.SessionEstablished, negotiated)

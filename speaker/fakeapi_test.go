@@ -39,6 +39,8 @@ type fakeAPI struct {
 	down    atomic.Bool // it does not answer
 	// noServices: it answers no request for Services.
 	noServices atomic.Bool
+	// forbidden are the resources of which speakers may not access single objects.
+	forbidden []string
 }
 
 // fakeChange is one event of a watch.
@@ -265,6 +267,8 @@ func (a *fakeAPI) serve(method string, q query, body []byte, who string) (int, f
 			fmt.Sprintf("%s %s %s %s %s", time.Now().Format("15:04:05.000"), who, method, id, body))
 	}
 	switch {
+	case slices.Contains(a.forbidden, q.resource):
+		return http.StatusForbidden, failure(http.StatusForbidden, "Forbidden")
 	case method == http.MethodPost:
 		return a.create(q, toMap(json.RawMessage(body)))
 	case !exists:

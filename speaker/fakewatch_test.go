@@ -115,7 +115,8 @@ func (w *fakeWatch) send(kind string, obj fakeObject) error {
 
 // kinds of what a speaker watches.
 var fakeKinds = map[string][2]string{
-	"services": {"Service", "v1"}, "nodes": {"Node", "v1"}, "namespaces": {"Namespace", "v1"}, "pods": {"Pod", "v1"},
+	"daemonsets": {"DaemonSet", "apps/v1"},
+	"services":   {"Service", "v1"}, "nodes": {"Node", "v1"}, "namespaces": {"Namespace", "v1"}, "pods": {"Pod", "v1"},
 	"endpointslices":            {"EndpointSlice", "discovery.k8s.io/v1"},
 	"ipaddresspools":            {"IPAddressPool", "metallb.io/v1beta1"},
 	"l2advertisements":          {"L2Advertisement", "metallb.io/v1beta1"},

@@ -8,14 +8,45 @@ import (
 	"context"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/internal/telemetry"
+	vipnode "github.com/heraldlb/herald/speaker/vip"
 )
 
-// podLookupTimeout is how long a speaker waits for the API server after SIGTERM. It is short because, if the node is
+// lookupTimeout is how long a speaker waits for the API server after SIGTERM. It is short because, if the node is
 // shutting down, the lookup delays the switchover.
-const podLookupTimeout = time.Second
+const lookupTimeout = time.Second
+
+// prepareToStop decides after SIGTERM whether the node keeps its VIPs and routes for the next speaker. It
+// reports whether the routes will be withdrawn.
+func (s *speaker) prepareToStop(ctx context.Context) (withdrawing bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	switch {
+	case !s.willRestart(ctx):
+		s.engine.SetLeaving()
+	case s.isUninstalled(ctx): // no speaker will be left to take the VIPs
+	default:
+		return false
+	}
+	s.drivers.router.SetLeaving()
+	return true
+}
+
+// releaseSharedSessions returns the BGP sessions to "speaker vip", if that runs on this node.
+func (s *speaker) releaseSharedSessions(ctx context.Context) {
+	if s.drivers.controlPlane.Load() == nil {
+		return
+	}
+	if err := vipnode.ReleaseSessions(ctx); err != nil {
+		s.planner.log.Warn("cannot return the BGP sessions to speaker vip", telemetry.KeyError, err)
+	}
+}
 
 // willRestart reports whether there is evidence that a new speaker will follow this one after SIGTERM: its Pod is
 // being deleted, as in a rollout, and its node is not leaving. A reboot, a stopping container runtime or a failed
@@ -27,9 +58,7 @@ func (s *speaker) willRestart(ctx context.Context) bool {
 	if s.opts.PodName == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, podLookupTimeout)
-	defer cancel()
-	key := client.ObjectKey{Namespace: s.opts.Namespace, Name: s.opts.PodName}
+	key := s.podKey()
 	var pod corev1.Pod
 	if err := s.cache.Get(ctx, key, &pod); err == nil && pod.DeletionTimestamp != nil {
 		return true
@@ -37,4 +66,30 @@ func (s *speaker) willRestart(ctx context.Context) bool {
 	// The kubelet may have seen the deletion before the cache has.
 	err := s.apiReader.Get(ctx, key, &pod)
 	return apierrors.IsNotFound(err) || (err == nil && pod.DeletionTimestamp != nil)
+}
+
+// isUninstalled reports whether there is evidence that the speaker's DaemonSet has been deleted.
+func (s *speaker) isUninstalled(ctx context.Context) bool {
+	var pod corev1.Pod
+	if s.cache.Get(ctx, s.podKey(), &pod) != nil {
+		return false
+	}
+	owner := metav1.GetControllerOf(&pod)
+	if owner == nil || owner.Kind != "DaemonSet" {
+		return false
+	}
+	var set appsv1.DaemonSet
+	err := s.apiReader.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: owner.Name}, &set)
+	if isDenied(err) {
+		// Helm deletes the speaker's Role right after the DaemonSet. A Role that merely lacks the rule for the
+		// DaemonSet still allows reading the Pod.
+		return isDenied(s.apiReader.Get(ctx, s.podKey(), &pod))
+	}
+	return apierrors.IsNotFound(err) || set.DeletionTimestamp != nil
+}
+
+func isDenied(err error) bool { return apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) }
+
+func (s *speaker) podKey() client.ObjectKey {
+	return client.ObjectKey{Namespace: s.opts.Namespace, Name: s.opts.PodName}
 }

@@ -19,10 +19,22 @@ func TestSIGTERM(t *testing.T) {
 	deletePod := func(w *world, node model.NodeName) {
 		w.api.edit(podOf(node), func(pod fakeObject) { metaOf(pod)["deletionTimestamp"] = "2026-01-02T03:04:05Z" })
 	}
+	const daemonSet = "daemonsets/" + worldNamespace + "/speaker"
+	// deletePodAfter returns a function that changes the API server, and then deletes the Pod.
+	deletePodAfter := func(change func(*fakeAPI)) func(*world, model.NodeName) {
+		return func(w *world, owner model.NodeName) {
+			w.api.mu.Lock()
+			change(w.api)
+			w.api.mu.Unlock()
+			deletePod(w, owner)
+			synctest.Wait()
+		}
+	}
 	tests := []struct {
 		name           string
 		before         func(w *world, owner model.NodeName)
 		wantSwitchover bool
+		wantWithdrawal bool // implied by wantSwitchover
 	}{
 		{name: "reboot", before: func(*world, model.NodeName) {}, wantSwitchover: true},
 		{
@@ -36,6 +48,17 @@ func TestSIGTERM(t *testing.T) {
 			synctest.Wait()
 			w.api.down.Store(true)
 		}},
+		{
+			name:   "rollout with a Role that lacks the DaemonSet",
+			before: deletePodAfter(func(api *fakeAPI) { api.forbidden = []string{"daemonsets"} }),
+		},
+		{name: "uninstall", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) { api.drop(daemonSet) })},
+		{name: "uninstall in the foreground", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) {
+			metaOf(api.objects[daemonSet])["deletionTimestamp"] = "2026-01-02T03:04:05Z"
+		})},
+		{name: "uninstall, with the Role gone", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) {
+			api.forbidden = []string{"daemonsets", "pods"}
+		})},
 		{name: "forced deletion", before: func(w *world, owner model.NodeName) {
 			w.api.mu.Lock()
 			defer w.api.mu.Unlock()
@@ -60,8 +83,9 @@ func TestSIGTERM(t *testing.T) {
 				stopped := w.alive[owner]
 				delete(w.alive, owner)
 				stopped.end(t)
-				if got := stopped.routers.left; got != tt.wantSwitchover {
-					t.Errorf("the routes were withdrawn: %v, want %v", got, tt.wantSwitchover)
+				wantWithdrawal := tt.wantSwitchover || tt.wantWithdrawal
+				if got := stopped.routers.left; got != wantWithdrawal {
+					t.Errorf("the routes were withdrawn: %v, want %v", got, wantWithdrawal)
 				}
 				if got := len(w.answering()) > 0; got != tt.wantSwitchover {
 					t.Errorf("when the speaker has ended, another node answers: %v, want %v", got, tt.wantSwitchover)

@@ -168,6 +168,7 @@ func newWorld(t *testing.T, names ...model.NodeName) *world {
 			Spec:       v1beta1.IPAddressPoolSpec{Addresses: []string{"192.0.2.0/29"}},
 		},
 	)
+	w.api.put("daemonsets", &metav1.PartialObjectMetadata{ObjectMeta: own("speaker")})
 	peer := &v1beta2.BGPPeer{ObjectMeta: own("tor")}
 	peer.Spec.MyASN = 64512
 	peer.Spec.PeerASN = 64600

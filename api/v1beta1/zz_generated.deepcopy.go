@@ -410,6 +410,11 @@ func (in *BGPPeerSpec) DeepCopyInto(out *BGPPeerSpec) {
 		}
 	}
 	out.PasswordSecret = in.PasswordSecret
+	if in.EnableGracefulRestart != nil {
+		in, out := &in.EnableGracefulRestart, &out.EnableGracefulRestart
+		*out = new(bool)
+		**out = **in
+	}
 	if in.GracefulRestartTime != nil {
 		in, out := &in.GracefulRestartTime, &out.GracefulRestartTime
 		*out = new(v1.Duration)

@@ -298,6 +298,11 @@ rules:
     # Speakers find each other by listing their Pods; a speaker's own Pod, or its DaemonSet, owns what it reports.
     resources: [pods]
     verbs: [get, list, watch]
+  - apiGroups: [apps]
+    # To tell a rollout from an uninstall, after which routers must not keep the routes.
+    resources: [daemonsets]
+    resourceNames: [herald-speaker]
+    verbs: [get]
 ---
 # Lets speakers read the passwords of BGP peers. It has no rules here: the controller writes the names of the Secrets that
 # BGPPeers name.

@@ -18,10 +18,9 @@ import (
 
 const (
 	routerIP = "192.168.2.200"
-	// routerConfig lists each neighbor, because FRR discards a dynamic one with its session, despite graceful restart.
+	// routerConfig has FRR's default settings for graceful restart.
 	routerConfig = `router bgp 64600
  bgp router-id ` + routerIP + `
- bgp graceful-restart
  no bgp ebgp-requires-policy
  neighbor nodes peer-group
  neighbor nodes remote-as 64512

@@ -41,7 +41,7 @@ func l2Rollout(ctx context.Context, c *cluster) error {
 }
 
 // bgpRehashing counts the connections that break when a third node starts to advertise a VIP, and when the speakers
-// restart.
+// restart. The BGPPeer has only the required fields.
 func bgpRehashing(ctx context.Context, c *cluster) error {
 	vips, err := c.deployBGP(ctx, []string{"node1", "node2"}, bgpPeer(routerIP))
 	if err != nil {
@@ -59,7 +59,8 @@ func bgpRehashing(ctx context.Context, c *cluster) error {
 	return c.bgpRollout(ctx, report.BGPRollout, vips)
 }
 
-// bgpGracefulRestart counts the connections that break when the speakers restart, while the router keeps their routes.
+// bgpGracefulRestart counts the connections that break when the speakers restart, if the BGPPeer asks for graceful
+// restart. Herald does so by default, but MetalLB does not.
 func bgpGracefulRestart(ctx context.Context, c *cluster) error {
 	if c.setup == report.MetalLB {
 		c.logf("skipped: MetalLB's native mode lacks graceful restart")

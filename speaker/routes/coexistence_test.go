@@ -59,7 +59,7 @@ func TestRoutersWithFRROnNode(t *testing.T) { //nolint:paralleltest // its inter
 	o := newObjects(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1))
 	clear(o.peers)
 	o.peers["frr"] = churnPeer("frr", "10.0.96.254", 179)
-	o.peers["frr"].Spec.EnableGracefulRestart = true
+	o.peers["frr"].Spec.EnableGracefulRestart = new(true)
 	o.peers["frr"].Spec.BFDProfile = "default"
 	o.profiles["default"] = &v1beta1.BFDProfile{
 		ObjectMeta: churnMeta("default"),

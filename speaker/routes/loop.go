@@ -15,7 +15,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/driver/netlink"
-	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 // pollInterval is how often loop checks for changes that trigger no event: problems that keep BFD down, and new default
@@ -173,36 +172,4 @@ func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
 func (r *Routes) syncBFD() {
 	r.detector.set(r.desired, r.sessions.State())
 	r.cfg.Changed()
-}
-
-// cancelGracefulRestart shuts down the sessions that use graceful restart. It does not wait for the shutdown delay: if
-// the node lost its network in the meantime, the routers would keep its routes for the whole restart time.
-func (r *Routes) cancelGracefulRestart() {
-	for i := range r.desired.Sessions {
-		if s := &r.desired.Sessions[i]; s.Key.GracefulRestart {
-			r.sessions.Shutdown(s.Peer)
-		}
-	}
-}
-
-// shutDownGracefully asks routers to prefer other nodes (graceful shutdown, RFC 8326), and gives them time to do so
-// before the sessions close. So no new connection fails.
-//
-// Sessions with graceful restart (RFC 4724) are left alone: their routers keep the routes while the speaker restarts.
-func (r *Routes) shutDownGracefully() {
-	if !r.started {
-		return
-	}
-	due, _ := r.dueAnnouncements()
-	inputs := r.inputs()
-	inputs.ShuttingDown = true
-	lastPlan := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
-	needsNotice := func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }
-	if !slices.ContainsFunc(lastPlan.Sessions, needsNotice) {
-		return
-	}
-	r.cfg.Logger.Info("graceful shutdown: asking routers to prefer other nodes",
-		telemetry.KeyDuration, r.cfg.ShutdownDelay)
-	r.sessions.Set(lastPlan)
-	time.Sleep(r.cfg.ShutdownDelay)
 }

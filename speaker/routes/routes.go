@@ -76,6 +76,8 @@ type Config struct {
 	ConflictsFile string
 	// ConnectionHandoff makes each new route wait for SetAnnounceable, for at most bgp.HandoffGateLimit.
 	ConnectionHandoff bool
+	// Booted means that this is the first speaker since the node booted.
+	Booted bool
 	// NoBFD disables BFD for all routers.
 	NoBFD bool
 	// Secrets are the Secrets of Herald's own namespace.
@@ -142,6 +144,7 @@ func New(cfg Config) *Routes {
 	sessions := bgpdriver.New(bgpdriver.Config{
 		HoldDown:      cfg.ConflictHoldDown,
 		ConflictsFile: cfg.ConflictsFile,
+		Booted:        cfg.Booted,
 		Logger:        cfg.Logger.With(telemetry.KeyComponent, "bgp"),
 	})
 	bfdDriver := bfddriver.New(cfg.Logger.With(telemetry.KeyComponent, "bfd"))
@@ -206,10 +209,7 @@ func (r *Routes) Run(ctx context.Context) error {
 	g.Go(func() error {
 		defer stopDrivers()
 		r.loop(ctx)
-		if r.leaving.Load() {
-			r.cancelGracefulRestart()
-		}
-		r.shutDownGracefully()
+		r.shutDown()
 		return nil
 	})
 	return g.Wait()

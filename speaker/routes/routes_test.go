@@ -27,6 +27,7 @@ import (
 // fakeBGP is a BGP driver that records each call with its time, and reports all sessions as established.
 type fakeBGP struct {
 	begun          time.Time
+	noHelpers      bool // the routers do not support graceful restart
 	changed        chan struct{}
 	linksRestored  atomic.Int32
 	addressChanges atomic.Int32
@@ -61,7 +62,11 @@ func (f *fakeBGP) State() []bgp.SessionState {
 	defer f.mu.Unlock()
 	var out []bgp.SessionState
 	for _, s := range f.last.Sessions {
-		out = append(out, bgp.SessionState{Peer: s.Peer, State: bgp.Established, Since: f.begun})
+		state := bgp.SessionState{Peer: s.Peer, State: bgp.Established, Since: f.begun}
+		if !f.noHelpers {
+			state.RestartTime = s.Timers.Restart
+		}
+		out = append(out, state)
 	}
 	return out
 }
@@ -215,6 +220,30 @@ func TestLeaving(t *testing.T) {
 			t.Errorf("calls (-want +got):\n%s", diff)
 		}
 	})
+}
+
+// A router that does not support graceful restart gets the usual notice, even though the speaker has offered it.
+func TestRouterWithoutGracefulRestart(t *testing.T) {
+	t.Parallel()
+	for _, leaving := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			sessions := &fakeBGP{begun: time.Now(), noHelpers: true}
+			r := assemble(testConfig(), sessions, &fakeBFD{})
+			s := bgpSnapshot()
+			s.Peers = s.Peers[:1]
+			r.Set(s, announce.Plan(s, "n1").BGP)
+			r.leaving.Store(leaving)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			if err := r.Run(ctx); err != nil {
+				t.Error(err)
+			}
+			want := []string{"0s keeps 198.51.100.1/32[]", "1s keeps 198.51.100.1/32[4294901760]"}
+			if diff := cmp.Diff(want, sessions.sets); diff != "" {
+				t.Errorf("leaving %t: calls (-want +got):\n%s", leaving, diff)
+			}
+		})
+	}
 }
 
 // TestRoutesWaitForConnectionHandoff: no session starts without its routes, and a later route waits by itself.

@@ -24,6 +24,13 @@ func Follow(
 	return follow(ctx, query, changed)
 }
 
+// ReleaseSessions tells the "speaker vip" process that the speaker has withdrawn its routes, so that the process does
+// not wait for a graceful restart before it reconnects to the routers.
+func ReleaseSessions(ctx context.Context) error {
+	_, err := localapi.Query(ctx, func() []controlplane.SpeakerSession { return []controlplane.SpeakerSession{} })
+	return err
+}
+
 func follow(ctx context.Context, query func() (controlplane.Status, error), changed func(*controlplane.Status)) error {
 	var last *controlplane.Status
 	var answered time.Time

@@ -11,7 +11,6 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -36,9 +35,6 @@ const (
 	excessARP Kind = "excess-arp"  // ARP packets above arpLimit, in the busiest second of a switch port
 	alarms    Kind = "alarms"      // working Services that were reported as not announced
 )
-
-// unbounded is the limit for a count that depends on chance, such as the connections that a router rehashes.
-const unbounded = math.MaxInt
 
 // Cost is the harm that an event has done. A missing kind is zero.
 type Cost map[Kind]int
@@ -68,14 +64,11 @@ func (e Event) Avoidable(cost Cost) Cost {
 	return avoidable
 }
 
-// worse reports whether a cost exceeds a baseline in any kind. A count that depends on chance must be more than
-// twice as high. An outage is rounded, so it must be more than a second longer.
-func (e Event) worse(cost, baseline Cost) bool {
+// isWorse reports whether a cost exceeds a baseline in any kind. An outage is rounded, so it must be more than a
+// second longer.
+func isWorse(cost, baseline Cost) bool {
 	for kind, n := range cost {
 		limit := baseline[kind]
-		if e.inherent[kind] == unbounded {
-			limit *= 2
-		}
 		if kind == outage {
 			limit++
 		}
@@ -143,7 +136,7 @@ func Compare(w io.Writer, events []Event, herald, metallb Record) (worse int, er
 		}
 		verdict := "ok"
 		switch {
-		case !e.worse(ours, theirs):
+		case !isWorse(ours, theirs):
 		case e.exception:
 			verdict = "worse, accepted"
 		default:

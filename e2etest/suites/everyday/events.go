@@ -21,10 +21,6 @@ type Event struct {
 
 // Events returns the events for the default dead interval, in the order in which they run.
 func Events() []Event {
-	// Without graceful restart, the router drops a speaker's paths with its session, and rehashes the connections.
-	sessionsEnd := func(speakers int) Cost {
-		return Cost{lostPaths: speakers * len(bgpVIPs()), brokenBGP: unbounded, failedBGP: unbounded}
-	}
 	// MetalLB needs a little over 5 s to notice a silent node.
 	silentOwner := Cost{outage: 6}
 	// Outages are rounded, so this allows 2.4 s.
@@ -92,12 +88,12 @@ func Events() []Event {
 		},
 
 		{Name: "speaker-stall", run: speakerStall},
-		{Name: "speaker-kill", run: speakerKill, inherent: sessionsEnd(1)},
-		{Name: "speaker-rollout", run: speakerRollout, inherent: sessionsEnd(len(nodes()))},
-		{Name: "all-pods-deleted", run: allPodsDeleted, inherent: sessionsEnd(len(nodes()))},
-		{Name: "arp-inspection", run: arpInspection, inherent: sessionsEnd(1)},
+		{Name: "speaker-kill", run: speakerKill},
+		{Name: "speaker-rollout", run: speakerRollout},
+		{Name: "all-pods-deleted", run: allPodsDeleted},
+		{Name: "arp-inspection", run: arpInspection},
 		{Name: "late-speaker", run: lateSpeaker},
-		{Name: "proxy-gone", run: proxyGone, inherent: sessionsEnd(1)},
+		{Name: "proxy-gone", run: proxyGone},
 		{Name: "reboot", run: reboot},
 
 		{Name: "hung-node-firewalled", run: hungNodeFirewalled, inherent: silentOwner},

@@ -62,7 +62,7 @@ func runEvents(t *testing.T, suite *Suite, events []Event, defaultCosts map[stri
 			if avoidable := e.Avoidable(cost); len(avoidable) > 0 {
 				t.Errorf("avoidable cost: %s", avoidable)
 			}
-			if baseline, measured := defaultCosts[e.Name]; measured && e.worse(cost, baseline) {
+			if baseline, measured := defaultCosts[e.Name]; measured && isWorse(cost, baseline) {
 				t.Errorf("the cost with default values is lower: %s", baseline)
 			}
 		})
@@ -95,7 +95,7 @@ func startSuite(t *testing.T, root string, record Record, chartValues ...string)
 
 func TestAvoidable(t *testing.T) {
 	t.Parallel()
-	e := Event{inherent: Cost{lostPaths: 2, brokenBGP: unbounded}}
+	e := Event{inherent: Cost{lostPaths: 2, brokenBGP: 30}}
 	got := e.Avoidable(Cost{lostPaths: 6, brokenBGP: 30, brokenL2: 1, excessARP: 0})
 	if diff := cmp.Diff(Cost{lostPaths: 4, brokenL2: 1}, got); diff != "" {
 		t.Errorf("avoidable cost (-want +got):\n%s", diff)
@@ -106,7 +106,6 @@ func TestCompare(t *testing.T) {
 	t.Parallel()
 	herald := Record(t.TempDir())
 	metallb := Record(t.TempDir())
-	chance := Cost{brokenBGP: unbounded}
 	var events []Event
 	for _, row := range []struct {
 		event           Event
@@ -114,8 +113,7 @@ func TestCompare(t *testing.T) {
 	}{
 		{Event{Name: "better"}, Cost{brokenL2: 20}, Cost{brokenL2: 0}},
 		{Event{Name: "other-kind"}, Cost{brokenL2: 20}, Cost{excessARP: 1}},
-		{Event{Name: "chance", inherent: chance}, Cost{brokenBGP: 10}, Cost{brokenBGP: 20}},
-		{Event{Name: "no-chance", inherent: chance}, Cost{brokenBGP: 10}, Cost{brokenBGP: 21}},
+		{Event{Name: "more"}, Cost{brokenBGP: 10}, Cost{brokenBGP: 11}},
 		{Event{Name: "rounded"}, Cost{outage: 5}, Cost{outage: 6}},
 		{Event{Name: "slower"}, Cost{outage: 5}, Cost{outage: 7}},
 		{Event{Name: "exception", exception: true}, Cost{}, Cost{brokenL2: 20}},
@@ -135,8 +133,7 @@ func TestCompare(t *testing.T) {
 	want := `EVENT       METALLB        HERALD         VERDICT
 better      broken-l2=20   none           ok
 other-kind  broken-l2=20   excess-arp=1   WORSE
-chance      broken-bgp=10  broken-bgp=20  ok
-no-chance   broken-bgp=10  broken-bgp=21  WORSE
+more        broken-bgp=10  broken-bgp=11  WORSE
 rounded     outage-s=5     outage-s=6     ok
 slower      outage-s=5     outage-s=7     WORSE
 exception   none           broken-l2=20   worse, accepted

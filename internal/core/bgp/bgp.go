@@ -87,6 +87,17 @@ type Key struct {
 	GracefulRestart bool
 }
 
+// ResetNotification returns the NOTIFICATION that ends a connection when its Key changes to next. There is none if the
+// change only turns graceful restart off, so the router keeps the routes until the new connection replaces them.
+func (k *Key) ResetNotification(next Key) *Notification {
+	turnsOffRestart := k.GracefulRestart && !next.GracefulRestart
+	next.GracefulRestart = k.GracefulRestart
+	if turnsOffRestart && next == *k {
+		return nil
+	}
+	return Reconfigured()
+}
+
 // Endpoint says how to make the TCP connection to a router. It is comparable.
 type Endpoint struct {
 	// Address is that of the router, with a zone if it is link-local. It is invalid for an unnumbered session.
@@ -142,7 +153,8 @@ type Timers struct {
 	Restart time.Duration
 }
 
-// DefaultRestart is Timers.Restart unless the BGPPeer sets gracefulRestartTime. Most routers have the same default.
+// DefaultRestart is Timers.Restart if the BGPPeer sets enableGracefulRestart, but not gracefulRestartTime. Most routers
+// have the same default.
 const DefaultRestart = 2 * time.Minute
 
 // Route is a prefix with its path attributes.
@@ -224,3 +236,7 @@ type SessionState struct {
 	// Sent and Received count the messages of all connections of the session.
 	Sent, Received MessageCounts
 }
+
+// DropsRoutes reports whether the router has a session, and will drop its routes as soon as the connection closes. That
+// is the case unless both sides support graceful restart.
+func (s *SessionState) DropsRoutes() bool { return s.State == Established && s.RestartTime == 0 }

@@ -34,6 +34,9 @@ type Config struct {
 	// WasUp means that this process has had a session with the router before, so it must not claim to have restarted.
 	// A router that is restarting itself would not wait for this node's routes before it deletes the stale ones.
 	WasUp bool
+	// Booted means that this is the first process since the node booted. The kernel keeps forwarding while a speaker
+	// restarts, but not while the node does.
+	Booted bool
 }
 
 // Machine is the state machine of one connection with a router (RFC 4271, section 8). It starts by sending OPEN. After
@@ -104,6 +107,7 @@ func (m *Machine) sendOpen() {
 		GracefulRestart:    cfg.Key.GracefulRestart,
 		RestartTime:        cfg.Timers.Restart,
 		Restarted:          cfg.Key.GracefulRestart && !cfg.WasUp,
+		Forwarding:         cfg.Key.GracefulRestart && (cfg.WasUp || !cfg.Booted),
 		ExtendedParameters: m.peer.ExtendedParameters,
 	}
 	m.sent = open

@@ -72,6 +72,9 @@ type Open struct {
 	RestartTime time.Duration
 	// Restarted is the Restart State bit of RFC 4724. It is set only in messages to send.
 	Restarted bool
+	// Forwarding is the Forwarding State bit of RFC 4724. Without it, the router drops the routes that it has kept as
+	// soon as the session is established. It is set only in messages to send.
+	Forwarding bool
 	// RestartHelper means that the router has the graceful restart capability, and so keeps the routes of a speaker
 	// that asks for it. It is set only in received messages.
 	RestartHelper bool

@@ -30,9 +30,8 @@ type Inputs struct {
 	Previous []Session
 	// NoBFD disables BFD for all peers.
 	NoBFD bool
-	// ShuttingDown asks routers to prefer other nodes (graceful shutdown, RFC 8326). It does not apply to sessions with
-	// graceful restart (RFC 4724).
-	ShuttingDown bool
+	// ShuttingDown names the sessions whose routers are asked to prefer other nodes (graceful shutdown, RFC 8326).
+	ShuttingDown []string
 	// ControlPlane is announced in addition to the Services.
 	ControlPlane ControlPlane
 }
@@ -78,15 +77,15 @@ func (p *planner) session(peer *model.Peer) Session {
 		NextHop4: firstOf(p.node.Addresses, model.IPv4),
 		NextHop6: firstOf(p.node.Addresses, model.IPv6),
 	}
-	if peer.GracefulRestart {
-		out.Timers.Restart = cmp.Or(peer.RestartTime, DefaultRestart)
-	}
 	if peer.PasswordSecret != "" {
 		p.useSecret(&out, peer.PasswordSecret)
 	}
 	if peer.PasswordRejected {
 		// The password comes from a spec that is invalid, possibly in an unrelated field. Only a new session uses it.
 		p.keepConnection(&out)
+	}
+	if out.Key.GracefulRestart {
+		out.Timers.Restart = cmp.Or(peer.RestartTime, DefaultRestart)
 	}
 	if peer.BFDProfile != "" && !p.in.NoBFD {
 		p.useBFD(&out, peer.BFDProfile)
@@ -221,7 +220,7 @@ func (p *planner) routesFor(s *Session) []Route {
 			sources[prefix] = nil // no advertisement, so default attributes
 		}
 	}
-	shuttingDown := p.in.ShuttingDown && !s.Key.GracefulRestart
+	shuttingDown := slices.Contains(p.in.ShuttingDown, s.Peer)
 	routes := make([]Route, 0, len(sources))
 	for _, prefix := range slices.SortedFunc(maps.Keys(sources), netip.Prefix.Compare) {
 		route := Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], shuttingDown)}

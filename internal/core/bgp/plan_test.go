@@ -360,10 +360,9 @@ func TestGracefulShutdown(t *testing.T) {
 	s.BGPAdvertisements[0].Communities = []uint32{7}
 	keeps := s.Peers[0]
 	keeps.Name = "uplink"
-	keeps.GracefulRestart = true
 	s.Peers = append(s.Peers, keeps)
 	r := announce.Plan(&s, self)
-	got := lines(bgp.Plan(&s, self, r.BGP, bgp.Inputs{Secret: noSecret, ShuttingDown: true}))
+	got := lines(bgp.Plan(&s, self, r.BGP, bgp.Inputs{Secret: noSecret, ShuttingDown: []string{"tor"}}))
 	want := []string{"tor 198.51.100.1/32 pref=0 0:7 65535:0", "uplink 198.51.100.1/32 pref=100 0:7"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -42,13 +42,14 @@ func SpeakerSessions(desired bgp.Desired, states []bgp.SessionState) []SpeakerSe
 		if !s.Key.Address.IsValid() || s.Key.Device != "" || s.Problem != "" {
 			continue
 		}
-		up := slices.ContainsFunc(states, func(state bgp.SessionState) bool {
-			return state.Peer == s.Peer && state.State == bgp.Established
-		})
+		var state bgp.SessionState
+		if j := slices.IndexFunc(states, func(state bgp.SessionState) bool { return state.Peer == s.Peer }); j >= 0 {
+			state = states[j]
+		}
 		out = append(out, SpeakerSession{
 			Router:      s.Key.Address,
-			Up:          up,
-			RestartTime: s.Timers.Restart,
+			Up:          state.State == bgp.Established,
+			RestartTime: state.RestartTime,
 			V4:          s.Key.V4,
 			V6:          s.Key.V6,
 		})

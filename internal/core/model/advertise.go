@@ -126,7 +126,7 @@ type Peer struct {
 
 	BFDProfile      string // empty means no BFD
 	GracefulRestart bool
-	RestartTime     time.Duration `json:",omitempty"` // of graceful restart; 0 means the default
+	RestartTime     time.Duration `json:",omitempty"` // of graceful restart; 0 means bgp.DefaultRestart
 	EBGPMultiHop    bool
 	VRF             string
 	DualStack       bool

@@ -56,11 +56,9 @@ func describeConnections(v *ctl.View, p ctl.Part) *Connections {
 		c.Notes = append(c.Notes,
 			"- a node gets its first ready Pod or loses its last one, as in a rollout (externalTrafficPolicy Local)")
 	}
-	if peers := peersWithoutGracefulRestart(v, paths); len(peers) > 0 {
+	if remedies := gracefulRestartRemedies(v, paths); len(remedies) > 0 {
 		c.Notes = append(c.Notes, "- a speaker restarts, as in a Herald upgrade")
-		c.Remedies = append(c.Remedies, fmt.Sprintf("Recreate BGPPeer %s with enableGracefulRestart, and turn on "+
-			"graceful restart on the router. It keeps connections when a speaker restarts.",
-			render.Enumerate(peers, 3)))
+		c.Remedies = append(c.Remedies, remedies...)
 	}
 	c.Remedies = append(c.Remedies, hashingRemedy)
 	lacksNetAdmin := func(node model.NodeName) bool {
@@ -112,14 +110,28 @@ func ruleWarnings(v *ctl.View, nodes []model.NodeName) (notes []string) {
 	return notes
 }
 
-// peersWithoutGracefulRestart returns the BGPPeers that have routes of these paths, and drop them when a speaker stops.
-func peersWithoutGracefulRestart(v *ctl.View, paths []announce.Path) (names []string) {
+// gracefulRestartRemedies says how to make the routers keep the routes of these paths while a speaker restarts. It
+// returns nothing if they already do.
+func gracefulRestartRemedies(v *ctl.View, paths []announce.Path) (remedies []string) {
+	var disabled, declined []string
 	for i := range v.Snapshot.Peers {
 		peer := &v.Snapshot.Peers[i]
 		hasRoute := func(p announce.Path) bool { return p.Announces() && slices.Contains(p.Up, peer.Name) }
-		if !peer.GracefulRestart && slices.ContainsFunc(paths, hasRoute) {
-			names = append(names, peer.Name)
+		dropsRoute := func(p announce.Path) bool { return hasRoute(p) && slices.Max(p.RestartTime[:]) == 0 }
+		switch {
+		case !peer.GracefulRestart && slices.ContainsFunc(paths, hasRoute):
+			disabled = append(disabled, peer.Name)
+		case slices.ContainsFunc(paths, dropsRoute):
+			declined = append(declined, peer.Name)
 		}
 	}
-	return names
+	const benefit = ". It keeps connections when a speaker restarts."
+	if len(disabled) > 0 {
+		remedies = append(remedies, "Set enableGracefulRestart: true in BGPPeer "+render.Enumerate(disabled, 3)+benefit)
+	}
+	if len(declined) > 0 {
+		peers := render.Enumerate(declined, 3)
+		remedies = append(remedies, "Turn on graceful restart on the router of BGPPeer "+peers+benefit)
+	}
+	return remedies
 }

@@ -312,7 +312,7 @@ func checkOverlap(ranges, existing []poolRange) preflight.Result {
 func (inv *inventory) checkRestart() preflight.Result {
 	var unprotected []string
 	for _, peer := range inv.peers.Items {
-		if !peer.Spec.EnableGracefulRestart {
+		if !snapshot.UsesGracefulRestart(&peer.Spec) {
 			unprotected = append(unprotected, peer.Name)
 		}
 	}
@@ -323,7 +323,7 @@ func (inv *inventory) checkRestart() preflight.Result {
 		Severity: preflight.Warning,
 		Message:  "graceful restart is disabled for BGPPeer " + preflight.List(unprotected),
 		Fix: "Restarting the speakers breaks established connections, except TCP with connection handoff. " +
-			"To avoid that in future upgrades, recreate the BGPPeer with enableGracefulRestart.",
+			"To avoid that in future upgrades, set enableGracefulRestart: true in the BGPPeer.",
 	}
 }
 

@@ -120,8 +120,7 @@ func restartCapability(o bgp.Open, families []packet.RouteFamily) *packet.CapGra
 	}
 	var preserved []*packet.CapGracefulRestartTuple
 	for _, family := range families {
-		// The Forwarding State bit is set, because the kernel forwards traffic while the speaker restarts.
-		preserved = append(preserved, packet.NewCapGracefulRestartTuple(family, true))
+		preserved = append(preserved, packet.NewCapGracefulRestartTuple(family, o.Forwarding))
 	}
 	return packet.NewCapGracefulRestart(o.Restarted, false, uint16(o.RestartTime/time.Second), preserved)
 }

@@ -36,7 +36,9 @@ type Config struct {
 	HoldDown time.Duration
 	// ConflictsFile is the path of the file that keeps hold-downs across a restart. It may be empty.
 	ConflictsFile string
-	Logger        *slog.Logger
+	// Booted means that this is the first process since the node booted; see bgp.Config.
+	Booted bool
+	Logger *slog.Logger
 }
 
 // Driver runs the desired BGP sessions. Its methods are safe for concurrent use.
@@ -141,7 +143,7 @@ func (d *Driver) stopAll() {
 	defer d.mu.Unlock()
 	for _, s := range d.sessions {
 		end := bgp.End{}
-		if !s.key.GracefulRestart {
+		if state := s.snapshot(); !s.key.GracefulRestart || state.DropsRoutes() {
 			end.Send = bgp.Shutdown("the speaker is shutting down")
 		}
 		s.stop(end)
@@ -158,7 +160,7 @@ func (d *Driver) apply(ctx context.Context, desired bgp.Desired) {
 		peers[want.Peer] = true
 		s := d.sessions[want.Peer]
 		if s != nil && !s.canUpdate(want) {
-			s.stop(bgp.End{Send: bgp.Reconfigured()})
+			s.stop(bgp.End{Send: s.key.ResetNotification(want.Key)})
 			s = nil
 		}
 		if s == nil {
@@ -180,6 +182,7 @@ func (d *Driver) apply(ctx context.Context, desired bgp.Desired) {
 func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 	previous := d.sessions[desired.Peer]
 	s := newSession(desired, d.conflicts, d.cfg.Logger, d.changed.Notify)
+	s.booted = d.cfg.Booted
 	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	d.sessions[desired.Peer] = s
 	d.running.Go(func() {

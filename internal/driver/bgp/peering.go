@@ -36,8 +36,13 @@ func newPeering(s *session, conn *conn) *peering {
 	// Closed counts the connections that ended before Established. The router may have refused the format of the OPEN
 	// (RFC 9072), so DelayOpen lets it send its OPEN first, and the reply uses the same format.
 	refusedBefore := s.snapshot().Closed > 0
-	cfg := bgp.Config{Session: desired, Local: conn.localFor(&desired), DelayOpen: refusedBefore, WasUp: s.wasUp}
-	m := bgp.NewMachine(cfg, time.Now())
+	m := bgp.NewMachine(bgp.Config{
+		Session:   desired,
+		Local:     conn.localFor(&desired),
+		DelayOpen: refusedBefore,
+		WasUp:     s.wasUp,
+		Booted:    s.booted,
+	}, time.Now())
 	m.Set(desired.Routes)
 	return &peering{session: s, conn: conn, machine: m, incoming: make(chan bgp.Message, 4)}
 }

@@ -21,6 +21,7 @@ import (
 type session struct {
 	key              bgp.Key
 	problem          string // a configuration error; if set, the session never connects
+	booted           bool   // Config.Booted
 	conflicts        *conflicts
 	onChange         func() // called when state has changed in more than its message counters
 	log              *slog.Logger

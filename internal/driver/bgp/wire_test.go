@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
@@ -70,7 +71,8 @@ func TestMalformedCapability(t *testing.T) {
 	}
 }
 
-// Only the first session of a process has the Restart State bit. Without graceful restart, the capability is empty.
+// Only the first session of a process has the Restart State bit, and only the first after a boot lacks the Forwarding
+// State bit. Without graceful restart, the capability is empty.
 func TestRestartCapability(t *testing.T) {
 	t.Parallel()
 	s, nextOpen := recordFirst(t, bgp.TypeOpen, open(90))
@@ -84,6 +86,13 @@ func TestRestartCapability(t *testing.T) {
 	speak(t).Set(desired(s))
 	expect("first session", 64, 6, 0x80, 120, 0, 1, 1, 0x80)
 	expect("second session", 64, 6, 0, 120, 0, 1, 1, 0x80)
+
+	s, nextOpen = recordFirst(t, bgp.TypeOpen, open(90))
+	s.Key.GracefulRestart = true
+	booted, _ := speakWith(t, bgpdriver.Config{Booted: true})
+	booted.Set(desired(s))
+	expect("first session after a boot", 64, 6, 0x80, 120, 0, 1, 1, 0)
+	expect("second session after a boot", 64, 6, 0, 120, 0, 1, 1, 0x80)
 
 	s, nextOpen = recordFirst(t, bgp.TypeOpen, open(90))
 	speak(t).Set(desired(s))

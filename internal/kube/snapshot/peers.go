@@ -25,6 +25,8 @@ const (
 	defaultMinimumTTL        = 254
 	defaultHoldTime          = 90 * time.Second
 	defaultBGPPort           = 179
+	// defaultRestartTime applies if enableGracefulRestart is unset. An L2 VIP outlives its speaker for just as long.
+	defaultRestartTime = 30 * time.Second
 )
 
 // bfdProfiles converts the BFDProfiles, sorted by name. The CRD has validated them.
@@ -126,11 +128,14 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 		Password:        spec.Password,
 		PasswordSecret:  spec.PasswordSecret.Name,
 		BFDProfile:      spec.BFDProfile,
-		GracefulRestart: spec.EnableGracefulRestart,
+		GracefulRestart: UsesGracefulRestart(spec),
 		RestartTime:     durationOr(spec.GracefulRestartTime, 0),
 		EBGPMultiHop:    spec.EBGPMultiHop,
 		VRF:             spec.VRF,
 		DualStack:       spec.DualStackAddressFamily,
+	}
+	if p.GracefulRestart && spec.EnableGracefulRestart == nil {
+		p.RestartTime = cmp.Or(p.RestartTime, defaultRestartTime)
 	}
 	if spec.DefaultGateways != nil {
 		p.Gateways = v.defaultGateways(spec.DefaultGateways)
@@ -146,6 +151,14 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 	v.checkPeerAddresses(spec, &p)
 	v.checkPeerNames(spec)
 	return p
+}
+
+// UsesGracefulRestart reports whether the sessions of a BGPPeer ask for graceful restart. By default they do, unless
+// the peer is tuned to detect dead nodes quickly: some routers keep a dead node's routes for the restart time.
+func UsesGracefulRestart(spec *v1beta1.BGPPeerSpec) bool {
+	holdTime := durationOr(spec.HoldTime, defaultHoldTime)
+	shortHoldTime := holdTime > 0 && holdTime < defaultHoldTime // 0 disables the hold timer
+	return ptr.Deref(spec.EnableGracefulRestart, spec.BFDProfile == "" && !shortHoldTime)
 }
 
 // checkPeerAddresses checks that a peer names a router, and that its source address has the router's IP family. An

@@ -13,6 +13,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
+	corebgp "github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -23,6 +24,7 @@ func TestPeer(t *testing.T) {
 		Name: "x", Created: peer(t, "x", "{}").CreationTimestamp.Time, MyASN: 64512, PeerASN: 64513,
 		Address: netip.MustParseAddr("192.0.2.1"),
 		Port:    179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
+		GracefulRestart: true, RestartTime: 30 * time.Second,
 	}
 	const least = `myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1`
 	subnet := func(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
@@ -59,6 +61,8 @@ func TestPeer(t *testing.T) {
 		{name: "keepalive follows hold", spec: least + `, holdTime: 9s`, want: func(p *model.Peer) {
 			p.HoldTime = 9 * time.Second
 			p.KeepaliveTime = 3 * time.Second
+			p.GracefulRestart = false
+			p.RestartTime = 0
 		}},
 		{name: "password", spec: least + `, password: secret`, want: func(p *model.Peer) { p.Password = "secret" }},
 		{name: "no address", spec: `myASN: 1, peerASN: 2`,
@@ -95,7 +99,12 @@ func TestPeer(t *testing.T) {
 			`fromNode: {sourceAddress: {key: a, within: ["2001:db8::/32"]}}`,
 			problem: `BadField: spec.fromNode.sourceAddress: it is IPv6 but the router's address is IPv4: use ` +
 				`the same family`},
-		{name: "bfd", spec: least + `, bfdProfile: slow`, want: func(p *model.Peer) { p.BFDProfile = "slow" },
+		{name: "bfd", spec: least + `, bfdProfile: slow`,
+			want: func(p *model.Peer) {
+				p.BFDProfile = "slow"
+				p.GracefulRestart = false
+				p.RestartTime = 0
+			},
 			problem: `UnknownReference: spec.bfdProfile "slow": no BFDProfile has this name: create it, ` +
 				`or use one of fast`},
 		{name: "selector", spec: least + `, nodeSelectors: [{matchLabels: {"a b": c}}]`,
@@ -182,5 +191,35 @@ func TestBFDProfile(t *testing.T) {
 	}
 	if len(got.problems) > 0 {
 		t.Errorf("problems: %v", lines(got.problems))
+	}
+}
+
+func TestPeerGracefulRestart(t *testing.T) {
+	t.Parallel()
+	const off = time.Duration(0)
+	for fields, want := range map[string]time.Duration{
+		"":                             30 * time.Second,
+		"gracefulRestartTime: 45s":     45 * time.Second,
+		"holdTime: 90s":                30 * time.Second,
+		"holdTime: 0s":                 30 * time.Second,
+		"holdTime: 89s":                off,
+		"bfdProfile: fast":             off,
+		"enableGracefulRestart: false": off,
+		"enableGracefulRestart: true":  2 * time.Minute,
+		"bfdProfile: fast, gracefulRestartTime: 45s":                  off,
+		"enableGracefulRestart: true, bfdProfile: fast, holdTime: 9s": 2 * time.Minute,
+	} {
+		t.Run(fields, func(t *testing.T) {
+			t.Parallel()
+			spec := "{myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1, " + fields + "}"
+			s := model.Snapshot{
+				Nodes: []model.Node{{Name: "n1"}},
+				Peers: build(snapshot.Objects{Peers: []*v1beta2.BGPPeer{peer(t, "x", spec)}}).Peers,
+			}
+			session := corebgp.Plan(&s, "n1", nil, corebgp.Inputs{}).Sessions[0]
+			if session.Timers.Restart != want || session.Key.GracefulRestart != (want != off) {
+				t.Errorf("graceful restart %t for %v, want %v", session.Key.GracefulRestart, session.Timers.Restart, want)
+			}
+		})
 	}
 }

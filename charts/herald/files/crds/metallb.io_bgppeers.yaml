@@ -153,17 +153,11 @@ spec:
                   Defaults to false.
                 type: boolean
               enableGracefulRestart:
-                default: false
                 description: |-
-                  enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). This field
-                  is immutable. Defaults to false.
+                  enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). If unset,
+                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a holdTime
+                  from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
                 type: boolean
-                x-kubernetes-validations:
-                - messageExpression: '(oldSelf ? ''enableGracefulRestart cannot change
-                    from true to false, since'' : ''enableGracefulRestart cannot change
-                    from false to true, since'') + '' it is negotiated when the session
-                    opens: delete and recreate the BGPPeer'''
-                  rule: self == oldSelf
               fromNode:
                 description: |-
                   fromNode reads addresses and AS numbers from each node's labels or annotations, so that one BGPPeer can describe
@@ -310,9 +304,9 @@ spec:
                 type: object
               gracefulRestartTime:
                 description: |-
-                  gracefulRestartTime is how long the router keeps a node's routes after it has lost the session, if
-                  enableGracefulRestart is true. It must cover a restart of the speaker, but also applies when a node dies. It is a
-                  duration from 1s to 4095s, in whole seconds, and a change applies to the next connection. Defaults to 120s.
+                  gracefulRestartTime is how long the router keeps a node's routes during a graceful restart. It must cover a
+                  restart of the speaker, but can also apply when a node dies. It is a duration from 1s to 4095s, in whole seconds,
+                  and a change applies to the next connection. Defaults to 30s, or to 120s if enableGracefulRestart is true.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -816,17 +810,11 @@ spec:
                   Defaults to false.
                 type: boolean
               enableGracefulRestart:
-                default: false
                 description: |-
-                  enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). This field
-                  is immutable. Defaults to false.
+                  enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). If unset,
+                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a holdTime
+                  from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
                 type: boolean
-                x-kubernetes-validations:
-                - messageExpression: '(oldSelf ? ''enableGracefulRestart cannot change
-                    from true to false, since'' : ''enableGracefulRestart cannot change
-                    from false to true, since'') + '' it is negotiated when the session
-                    opens: delete and recreate the BGPPeer'''
-                  rule: self == oldSelf
               fromNode:
                 description: |-
                   fromNode reads addresses and AS numbers from each node's labels or annotations, so that one BGPPeer can describe
@@ -973,9 +961,9 @@ spec:
                 type: object
               gracefulRestartTime:
                 description: |-
-                  gracefulRestartTime is how long the router keeps a node's routes after it has lost the session, if
-                  enableGracefulRestart is true. It must cover a restart of the speaker, but also applies when a node dies. It is a
-                  duration from 1s to 4095s, in whole seconds, and a change applies to the next connection. Defaults to 120s.
+                  gracefulRestartTime is how long the router keeps a node's routes during a graceful restart. It must cover a
+                  restart of the speaker, but can also apply when a node dies. It is a duration from 1s to 4095s, in whole seconds,
+                  and a change applies to the next connection. Defaults to 30s, or to 120s if enableGracefulRestart is true.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:

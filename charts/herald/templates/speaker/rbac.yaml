@@ -76,6 +76,11 @@ rules:
     # Speakers find each other by listing their Pods; a speaker's own Pod, or its DaemonSet, owns what it reports.
     resources: [pods]
     verbs: [get, list, watch]
+  - apiGroups: [apps]
+    # To tell a rollout from an uninstall, after which routers must not keep the routes.
+    resources: [daemonsets]
+    resourceNames: [{{ $name }}]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
