@@ -29,6 +29,10 @@ const (
 	heldDownInterval = 10 * time.Second
 	// dialTimeout limits an attempt, unless attempts follow each other at reconnectInterval.
 	dialTimeout = 5 * time.Second
+	// BFDPause is how long a session with BFD stays closed after any connection from the node has ended. If FRR accepts
+	// the node from a listen range, it removes the old neighbor's BFD session a moment after that neighbor. A new
+	// neighbor that has registered in the meantime is left without BFD.
+	BFDPause = 500 * time.Millisecond
 	// minWait is the shortest wait after any failure.
 	minWait = 50 * time.Millisecond
 	// StableAfter dampens flapping. A session must stay up this long to reset the backoff, and an error is shown this

@@ -15,6 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // session connects to one router, and reconnects whenever the connection ends.
@@ -200,15 +201,27 @@ func (s *session) run(ctx context.Context) {
 		<-ctx.Done()
 		return
 	}
+	s.pauseForBFD(ctx) // the session may replace another one, or that of the previous speaker
 	var backoff bgp.Backoff
 	for ctx.Err() == nil {
 		backoff.Connect = s.getDesired().Timers.Connect
 		outcome, took := s.attempt(ctx, backoff.Attempt())
+		retry := time.After(backoff.Wait(outcome, took, rand.Float64()))
+		if outcome != bgp.Unreachable {
+			s.pauseForBFD(ctx)
+		}
 		select {
-		case <-time.After(backoff.Wait(outcome, took, rand.Float64())):
+		case <-retry:
 		case <-s.probe:
 		case <-ctx.Done():
 		}
+	}
+}
+
+// pauseForBFD waits for bgp.BFDPause if the session uses BFD.
+func (s *session) pauseForBFD(ctx context.Context) {
+	if s.getDesired().BFD != nil {
+		sleep.For(ctx, bgp.BFDPause)
 	}
 }
 
@@ -252,7 +265,11 @@ func (s *session) check(ctx context.Context, router netip.Addr) *bgp.Conflict {
 	adjacency := adjacencyOf(s.key.Endpoint, sourceFor(ctx, s.key.Endpoint, router), router)
 	conflict := s.conflicts.check(adjacency)
 	if conflict == nil {
+		justReleased := s.snapshot().Conflict
 		s.updateState(func(st *bgp.SessionState) { st.Conflict = false })
+		if justReleased && s.getDesired().BFD != nil {
+			return &bgp.Conflict{Outcome: bgp.InUse} // until bgp.BFDPause has passed
+		}
 		return nil
 	}
 	if s.snapshot().LastError != conflict.Text {
