@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"k8s.io/apimachinery/pkg/fields"
@@ -41,6 +42,8 @@ type fakeAPI struct {
 	noServices atomic.Bool
 	// forbidden are the resources of which speakers may not access single objects.
 	forbidden []string
+	// wasCutOff is set by cutOff.
+	wasCutOff atomic.Bool
 }
 
 // fakeChange is one event of a watch.
@@ -55,6 +58,23 @@ type fakeObject = map[string]any
 
 func newFakeAPI() *fakeAPI {
 	return &fakeAPI{objects: map[string]fakeObject{}, changed: make(chan struct{}), version: 1}
+}
+
+// cutOff sets down, and makes watches and requests fail as they do when the node's link is down.
+func (a *fakeAPI) cutOff() {
+	a.wasCutOff.Store(true)
+	a.down.Store(true)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	close(a.changed)
+	a.changed = make(chan struct{})
+}
+
+func (a *fakeAPI) downError() error {
+	if a.wasCutOff.Load() {
+		return syscall.EHOSTUNREACH
+	}
+	return errFakeGone
 }
 
 // put makes or replaces an object.
@@ -170,8 +190,11 @@ func (c *fakeClient) RoundTrip(r *http.Request) (*http.Response, error) {
 		body, _ = io.ReadAll(r.Body)
 		_ = r.Body.Close()
 	}
-	if c.isDead() || c.api.down.Load() {
+	if c.isDead() {
 		return nil, errFakeGone
+	}
+	if c.api.down.Load() {
+		return nil, c.api.downError()
 	}
 	q := fakeQuery(r)
 	if q.resource == "services" && c.api.noServices.Load() {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"syscall"
 )
 
 // watch streams what happens to the objects of a query: with the list first,
@@ -58,6 +59,9 @@ func (w *fakeWatch) run(r *http.Request) error {
 		updates := slices.Clone(a.log[i:])
 		changed := a.changed
 		a.mu.Unlock()
+		if a.wasCutOff.Load() && a.down.Load() {
+			return syscall.ETIMEDOUT
+		}
 		if len(updates) == 0 {
 			select {
 			case <-w.done:

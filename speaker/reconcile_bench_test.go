@@ -135,7 +135,7 @@ func newStage(b *testing.B, n int, byBGP bool) *benchSpeaker {
 		}
 	})
 	t := &benchSpeaker{speaker: s, objs: benchCluster(n, byBGP)}
-	t.planner.planFromCluster(t.objs)
+	t.planner.planFromCluster(t.objs, false)
 	t.stepGate()
 	return t
 }
@@ -181,7 +181,7 @@ func BenchmarkPlanReconcile(b *testing.B) {
 		for b.Loop() {
 			i++
 			t.touch(i % len(t.objs.Services))
-			t.planner.planFromCluster(t.objs)
+			t.planner.planFromCluster(t.objs, false)
 			t.stepGate()
 			t.synced()
 		}

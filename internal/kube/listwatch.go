@@ -48,15 +48,22 @@ func atLatestVersion(o metav1.ListOptions) metav1.ListOptions {
 	return o
 }
 
-// retryUntilServed calls try every pollInterval for as long as the CRD is missing or the connection times out. The
-// informer's own backoff grows to a minute, which is too slow when Herald and its CRDs are installed together.
+// retryUntilServed calls try every pollInterval for as long as the CRD is missing or the API server is unreachable.
+// The informer's own backoff grows to a minute, which is too slow when Herald and its CRDs are installed together, or
+// when a node's link comes back.
 func retryUntilServed[T any](ctx context.Context, onListResult func(error), try func() (T, error)) (T, error) {
 	for {
 		v, err := try()
 		onListResult(err)
-		retry := apierrors.IsNotFound(err) || errors.Is(err, syscall.ETIMEDOUT)
+		retry := apierrors.IsNotFound(err) || isUnreachable(err)
 		if !retry || !sleep.For(ctx, pollInterval) {
 			return v, err
 		}
 	}
+}
+
+// isUnreachable reports whether a request has failed without reaching the API server's host.
+func isUnreachable(err error) bool {
+	noRoute := errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
+	return noRoute || errors.Is(err, syscall.ETIMEDOUT)
 }

@@ -68,6 +68,8 @@ type Session struct {
 	NextHop4, NextHop6 netip.Addr
 	// Routes are the routes to advertise, sorted by Prefix.
 	Routes []Route
+	// Outdated means that Routes come from an outdated snapshot; see Absence.
+	Outdated bool
 }
 
 // Key holds the settings of a session whose change needs a new connection. It is comparable.

@@ -52,6 +52,7 @@ type Machine struct {
 	keepaliveSentAt time.Time
 	probeDue        bool      // Probe has been called since the last KEEPALIVE
 	openDueAt       time.Time // when to send a delayed OPEN; zero once it has been sent
+	withheldUntil   time.Time // see Withhold; zero once it has passed
 	queue           []Message // to send before any changed routes
 	end             *End      // nil while the connection lasts
 
@@ -155,6 +156,10 @@ func (m *Machine) RestartTime() time.Duration {
 // changes are sent.
 func (m *Machine) Set(routes []Route) { m.table.set(routes) }
 
+// Withhold delays the initial routes and End-of-RIB until a time. The zero time ends the delay. It has no effect once they
+// have been sent.
+func (m *Machine) Withhold(until time.Time) { m.withheldUntil = until }
+
 // SetLocal updates the addresses of the connection's interface and of the Node. Routes whose next hop changes are sent
 // again.
 func (m *Machine) SetLocal(local Local, node4, node6 netip.Addr) {
@@ -252,6 +257,9 @@ func (m *Machine) Tick(now time.Time) {
 	if expired(m.openDueAt) {
 		m.sendOpen()
 	}
+	if expired(m.withheldUntil) {
+		m.withheldUntil = time.Time{}
+	}
 	if expired(m.keepaliveDeadline()) {
 		m.sendKeepalive(now)
 	}
@@ -259,7 +267,8 @@ func (m *Machine) Tick(now time.Time) {
 
 // Next returns when Tick is due, or the zero time.
 func (m *Machine) Next() time.Time {
-	return pace.Earlier(m.openDueAt, pace.Earlier(m.HoldDeadline(), m.keepaliveDeadline()))
+	delayed := pace.Earlier(m.openDueAt, m.withheldUntil)
+	return pace.Earlier(delayed, pace.Earlier(m.HoldDeadline(), m.keepaliveDeadline()))
 }
 
 // HoldDeadline returns when the hold timer expires, or the zero time if it is disabled.
@@ -303,7 +312,8 @@ func (m *Machine) Ready() Ready {
 	}
 	r := Ready{Send: m.queue}
 	m.queue = nil
-	if m.state == Established {
+	withheld := m.table.endOfRIBDue && !m.withheldUntil.IsZero()
+	if m.state == Established && !withheld {
 		r.Send = append(r.Send, m.table.changes()...)
 	}
 	return r

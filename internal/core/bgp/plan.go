@@ -76,6 +76,7 @@ func (p *planner) session(peer *model.Peer) Session {
 		Notice:   peer.Notice,
 		NextHop4: firstOf(p.node.Addresses, model.IPv4),
 		NextHop6: firstOf(p.node.Addresses, model.IPv6),
+		Outdated: p.snapshot.Outdated,
 	}
 	if peer.PasswordSecret != "" {
 		p.useSecret(&out, peer.PasswordSecret)

@@ -189,6 +189,7 @@ func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 		if previous != nil {
 			<-previous.done
 			s.wasUp = previous.wasUp
+			s.absence = previous.absence
 		}
 		s.run(ctx)
 	})

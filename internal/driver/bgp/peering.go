@@ -26,6 +26,8 @@ type peering struct {
 	session *session
 	conn    *conn
 	machine *bgp.Machine
+	// outdated is bgp.Session.Outdated for the routes that the machine has.
+	outdated bool
 
 	incoming chan bgp.Message // from read, which closes it when it ends
 	readErr  error            // why read has ended; set before incoming is closed
@@ -44,7 +46,7 @@ func newPeering(s *session, conn *conn) *peering {
 		Booted:    s.booted,
 	}, time.Now())
 	m.Set(desired.Routes)
-	return &peering{session: s, conn: conn, machine: m, incoming: make(chan bgp.Message, 4)}
+	return &peering{session: s, conn: conn, machine: m, outdated: desired.Outdated, incoming: make(chan bgp.Message, 4)}
 }
 
 // run speaks BGP until the connection or ctx ends, and closes the connection. The cause of ctx is a bgp.End. The text
@@ -63,6 +65,7 @@ func (p *peering) loop(ctx context.Context) bgp.End {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
+		p.machine.Withhold(p.session.absence.WithholdUntil(p.outdated))
 		p.tick()
 		if end := p.send(ctx); end != nil {
 			return *end
@@ -71,6 +74,7 @@ func (p *peering) loop(ctx context.Context) bgp.End {
 		select {
 		case msg, ok := <-p.incoming:
 			if ok {
+				p.session.absence.Heard(time.Now())
 				p.machine.Receive(msg, time.Now())
 				continue
 			}
@@ -86,6 +90,7 @@ func (p *peering) loop(ctx context.Context) bgp.End {
 		case <-p.session.wake:
 			desired := p.session.getDesired()
 			p.machine.Set(desired.Routes)
+			p.outdated = desired.Outdated
 			p.machine.SetTimers(desired.Timers)
 			p.machine.SetLocal(p.conn.localFor(&desired), desired.NextHop4, desired.NextHop6)
 		case <-p.session.addressesChanged:

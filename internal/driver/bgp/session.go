@@ -36,6 +36,7 @@ type session struct {
 	wasUp           bool      // it was established before, so its OPEN must not claim a graceful restart
 	lastErrorAt     time.Time // when state.LastError was set
 	persistentCause string    // the last misconfiguration that the router reported since the session was up
+	absence         bgp.Absence
 
 	mu         sync.Mutex // guards all below
 	desired    bgp.Session
