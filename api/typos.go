@@ -14,9 +14,21 @@ type AddressTypo struct {
 // AddressTypos returns the known typos. The first one that matches applies.
 func AddressTypos() []AddressTypo {
 	return []AddressTypo{
-		{`\S\s*\n\s*\S|[.:].*[0-9a-fA-F:][\s,;]+[0-9a-fA-F:]`, "has several values: make each one a separate list item"},
-		{`[\x{2010}-\x{2015}\x{2212}]`, "has a typographic dash: replace it with a hyphen (-)"},
-		{`[^ -~]`, "has an invisible or non-ASCII character: retype it instead of pasting it"},
-		{`[./]0[0-9]|\b0[0-9]+\.`, "has a number with a leading zero: remove the zero"},
+		{
+			Pattern: `\S\s*\n\s*\S|[.:].*[0-9a-fA-F:][\s,;]+[0-9a-fA-F:]`,
+			Problem: "has several values: make each one a separate list item",
+		},
+		{
+			Pattern: `[\x{2010}-\x{2015}\x{2212}]`,
+			Problem: "has a typographic dash: replace it with a hyphen (-)",
+		},
+		{
+			Pattern: `[^ -~]`,
+			Problem: "has an invisible or non-ASCII character: retype it instead of pasting it",
+		},
+		{
+			Pattern: `[./]0[0-9]|\b0[0-9]+\.`,
+			Problem: "has a number with a leading zero: remove the zero",
+		},
 	}
 }

@@ -53,7 +53,7 @@ func keySyntax() nameSyntax {
 // interfaceSyntax is stricter than Linux, which allows commas and asterisks. Those are meant as a list or a wildcard.
 func interfaceSyntax() nameSyntax {
 	const maxLength = 15 // IFNAMSIZ, without the terminator
-	forbidden := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) || strings.ContainsRune("/:,*", r) }
+	forbidden := func(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune(" /:,*", r) }
 	return nameSyntax{
 		kind: "interface",
 		valid: func(name string) bool {

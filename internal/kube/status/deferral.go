@@ -40,7 +40,8 @@ func indexInFlight(writes []InFlight) inFlightIndex {
 
 // targeting returns the writes to this version of a Service.
 func (x inFlightIndex) targeting(svc *corev1.Service) []InFlight {
-	return slices.DeleteFunc(slices.Clone(x[svc.UID]), func(f InFlight) bool { return f.Version != svc.ResourceVersion })
+	outdated := func(f InFlight) bool { return f.Version != svc.ResourceVersion }
+	return slices.DeleteFunc(slices.Clone(x[svc.UID]), outdated)
 }
 
 // deferAssignments removes the IPs that cannot safely be assigned yet from the decisions.
