@@ -23,6 +23,8 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/journal"
+	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -73,6 +75,12 @@ func (f *fakeCluster) take() []string {
 	return out
 }
 
+// memoStore is a memory.Store.
+type memoStore struct{ list []journal.Memo }
+
+func (s *memoStore) Remembered() []journal.Memo        { return s.list }
+func (s *memoStore) SetRemembered(list []journal.Memo) { s.list = list }
+
 func newController(f *fakeCluster) *allocationReconciler {
 	return &allocationReconciler{
 		client:  &fakeCache{objs: &f.objs, listError: func(client.ObjectList) error { return f.err }},
@@ -82,7 +90,7 @@ func newController(f *fakeCluster) *allocationReconciler {
 		cache:   f,
 		writer:  f,
 		guard:   &guard{definitions: &fakeDefinitions{}},
-		memory:  &memory{},
+		memory:  &memory.Memory{},
 		audit:   newAuditLog(discard()),
 	}
 }
@@ -442,7 +450,8 @@ func TestGuardInFirstMinute(t *testing.T) {
 
 func TestEachIPCanHaveAMissingPool(t *testing.T) {
 	t.Parallel()
-	svc := having("web", 1, "192.0.2.1", "198.51.100.1", "203.0.113.1")
+	svc := service("web", "")
+	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "198.51.100.1"}, {IP: "203.0.113.1"}}
 	svc.Annotations = map[string]string{api.AnnotationAllocatedFromPool: "a,b,c,forged"}
 	missing := missingPools([]*corev1.Service{svc}, sets.New("a", "b"))
 	if len(missing) != 1 || !missing.Has("c") {

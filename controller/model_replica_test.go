@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/journal"
+	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -101,7 +102,7 @@ type replica struct {
 	states     cache[storedState]
 
 	reservations cache[storedReservation]
-	memory       controller.Memory
+	memory       *memory.Memory
 	previous     map[string]svc      // the Services of the previous view
 	deletions    map[string]deletion // observed or inherited
 	toPersist    map[string]deletion // the deletions that the next journal commit stores
@@ -129,10 +130,10 @@ func newReplica(name string, w *world) *replica {
 		r.store.keyPrefix = fmt.Sprint("start ", w.starts, " ")
 	}
 	r.journal = journal.New(r.store, heraldNamespace, fmt.Sprint("start ", w.starts), slog.New(slog.DiscardHandler))
-	r.memory = controller.NewMemory(retention, r.journal)
+	r.memory = memory.New(retention, r.journal)
 	r.deletions = map[string]deletion{}
 	if w.skipPersistDeleted {
-		r.memory = controller.NewMemory(retention, nullStore{})
+		r.memory = memory.New(retention, nullStore{})
 	}
 	r.catchUp(&w.apiServer)
 	return r

@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -87,9 +88,9 @@ func BenchmarkReconcile(b *testing.B) {
 
 func benchmarkReconcile(b *testing.B, n, gone int) {
 	objs := converged(n + gone)
-	m := &memory{window: time.Hour, store: &fakeStore{}}
+	m := memory.New(time.Hour, &memoStore{})
 	now := time.Unix(1_800_000_000, 0)
-	m.update(objs.Services, now)
+	m.Update(objs.Services, now)
 	objs.Services = objs.Services[:n]
 	old := objs.Services[n/2]
 	b.ReportAllocs()
@@ -99,7 +100,7 @@ func benchmarkReconcile(b *testing.B, n, gone int) {
 		fresh.Annotations = nil
 		objs.Services = slices.Clone(objs.Services)
 		objs.Services[n/2] = fresh
-		remembered := m.update(objs.Services, now)
+		remembered := m.Update(objs.Services, now)
 		snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: "metallb-system"})
 		snap.Remembered = remembered
 		plan := ipam.Plan(snap)
@@ -174,7 +175,7 @@ func BenchmarkOneChange(b *testing.B) {
 		objs.EndpointSlices = nil
 		r := newController(&fakeCluster{})
 		r.opts = opts
-		r.memory = &memory{window: time.Hour, store: &fakeStore{}}
+		r.memory = memory.New(time.Hour, &memoStore{})
 		measure(b, objs, func() []status.Write {
 			frozen, _, _ := r.checkMissingPools(b.Context(), objs)
 			writes, _ := r.plan(objs, frozen)

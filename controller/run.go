@@ -29,6 +29,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
 	"github.com/heraldlb/herald/internal/kube/journal"
+	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -147,7 +148,7 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 		log:     r.log,
 		metrics: r.metrics,
 		guard:   &guard{definitions: kube.NewDefinitions(r.mgr.GetAPIReader())},
-		memory:  &memory{window: r.opts.RememberAddresses, store: allocations},
+		memory:  memory.New(r.opts.RememberAddresses, allocations),
 		audit:   newAuditLog(r.log),
 		resign:  resign,
 	}

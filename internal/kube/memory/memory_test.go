@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package controller
+package memory
 
 import (
 	"fmt"
@@ -55,9 +55,9 @@ func TestMemory(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	s := &fakeStore{}
-	start := func() *memory { return &memory{window: 10 * time.Minute, store: s} }
+	start := func() *Memory { return &Memory{window: 10 * time.Minute, store: s} }
 	m := start()
-	update := func(services ...*corev1.Service) []model.Remembered { return m.update(services, now) }
+	update := func(services ...*corev1.Service) []model.Remembered { return m.Update(services, now) }
 	web := having("web", 1, "192.0.2.1", "2001:db8::1")
 	api := having("api", 2, "192.0.2.2")
 	none := having("none", 3)
@@ -96,15 +96,15 @@ func TestMemoryKnowsWhenIPsWereFreed(t *testing.T) {
 	first := time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC)
 	second := first.Add(100 * time.Millisecond)
 	s := &fakeStore{}
-	m := &memory{window: time.Minute, store: s}
+	m := &Memory{window: time.Minute, store: s}
 	api := having("api", 1, "192.0.2.1")
-	m.update([]*corev1.Service{api, having("web", 2, "192.0.2.2")}, first)
-	m.update([]*corev1.Service{api}, first)
-	m.update(nil, second)
+	m.Update([]*corev1.Service{api, having("web", 2, "192.0.2.2")}, first)
+	m.Update([]*corev1.Service{api}, first)
+	m.Update(nil, second)
 
-	successor := &memory{window: time.Minute, store: s}
+	successor := &Memory{window: time.Minute, store: s}
 	got := map[string]time.Time{}
-	for _, r := range successor.update(nil, second.Add(time.Second)) {
+	for _, r := range successor.Update(nil, second.Add(time.Second)) {
 		got[r.Key.Name] = r.Freed
 	}
 	if diff := cmp.Diff(map[string]time.Time{"web": first, "api": second}, got); diff != "" {
@@ -117,18 +117,18 @@ func TestMemoryOfDisplacedServices(t *testing.T) {
 	const original, mistyped = "192.0.2.1", "198.51.100.1"
 	now := time.Now()
 	s := &fakeStore{}
-	m := &memory{window: time.Minute, store: s}
-	has := func(ip string) []model.Remembered { return m.update([]*corev1.Service{having("web", 1, ip)}, now) }
+	m := &Memory{window: time.Minute, store: s}
+	has := func(ip string) []model.Remembered { return m.Update([]*corev1.Service{having("web", 1, ip)}, now) }
 	displace := func(text string) {
 		key := model.ServiceKey{Namespace: "shop", Name: "web"}
 		ip := netip.MustParseAddr(text)
 		svc := model.Service{Key: key, Families: []model.Family{model.IPv4}, Assigned: []netip.Addr{ip}}
 		d := ipam.Decision{Key: key, Cleared: []ipam.Cleared{{Address: ip, Displaced: true}}}
-		m.follow([]model.Service{svc}, &ipam.Result{Services: []ipam.Decision{d}}, now)
+		m.Follow([]model.Service{svc}, &ipam.Result{Services: []ipam.Decision{d}}, now)
 	}
 	remembered(t, has(original))
 	displace(original)
-	m = &memory{window: time.Minute, store: s} // another leader
+	m = &Memory{window: time.Minute, store: s} // another leader
 	remembered(t, has(mistyped), "shop/web [192.0.2.1]")
 
 	displace(mistyped)
@@ -160,32 +160,32 @@ func TestMemoryOfDisplacedAndDeletedServices(t *testing.T) {
 				Displaced: true,
 			}
 			s := &fakeStore{list: []journal.Memo{{Remembered: displaced, Until: now.Add(time.Minute)}}}
-			m := &memory{window: time.Minute, store: s}
-			m.update([]*corev1.Service{having("web", 1, tc.has)}, now)
-			remembered(t, m.update(nil, now.Add(tc.after)), tc.want)
+			m := &Memory{window: time.Minute, store: s}
+			m.Update([]*corev1.Service{having("web", 1, tc.has)}, now)
+			remembered(t, m.Update(nil, now.Add(tc.after)), tc.want)
 		})
 	}
 }
 
 func TestMemoryLimits(t *testing.T) {
 	t.Parallel()
-	off := &memory{}
-	off.update([]*corev1.Service{having("web", 1, "192.0.2.1")}, time.Now())
-	if out := off.update(nil, time.Now()); len(out) > 0 {
+	off := &Memory{}
+	off.Update([]*corev1.Service{having("web", 1, "192.0.2.1")}, time.Now())
+	if out := off.Update(nil, time.Now()); len(out) > 0 {
 		t.Errorf("remembers %v, though it is turned off", out)
 	}
 
 	s := &fakeStore{}
-	m := &memory{window: time.Hour, store: s}
+	m := &Memory{window: time.Hour, store: s}
 	now := time.Now()
 	var many []*corev1.Service
 	for i := range 20_000 {
 		a := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
 		many = append(many, having(fmt.Sprintf("a-name-of-some-length-%05d", i), i, a.String()))
 	}
-	m.update(many, now)
+	m.Update(many, now)
 	// All are remembered, but only as many as fit are persisted.
-	if out := m.update(nil, now); len(out) != 20_000 {
+	if out := m.Update(nil, now); len(out) != 20_000 {
 		t.Errorf("remembers %d, want all", len(out))
 	}
 	if n := len(s.list); n != maxStoredMemos {
@@ -196,17 +196,17 @@ func TestMemoryLimits(t *testing.T) {
 func TestChurnDoesNotEvictOtherNamespaces(t *testing.T) {
 	t.Parallel()
 	s := &fakeStore{}
-	m := &memory{window: time.Hour, store: s}
+	m := &Memory{window: time.Hour, store: s}
 	now := time.Now()
 	victim := having("web", -1, "192.0.2.1")
 	victim.Namespace = "bank"
-	m.update([]*corev1.Service{victim}, now)
+	m.Update([]*corev1.Service{victim}, now)
 	var churn []*corev1.Service
 	for i := range maxStoredMemos {
 		churn = append(churn, having(fmt.Sprint("churn-", i), i, "192.0.2.2"))
 	}
-	m.update(churn, now)
-	m.update(nil, now.Add(time.Minute))
+	m.Update(churn, now)
+	m.Update(nil, now.Add(time.Minute))
 	if oldest := s.list[0].Key; oldest != keyOf(victim) {
 		t.Errorf("the oldest stored memo is that of %s, want %s", oldest, keyOf(victim))
 	}

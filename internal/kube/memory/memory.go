@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package controller
+// Package memory remembers the IPs that Services have lost, so that they can get them back. The controller uses it, and
+// heraldctl diff predicts with it.
+package memory
 
 import (
 	"cmp"
@@ -21,22 +23,22 @@ import (
 // maxStoredMemos bounds the memos in the store, because all of them are written again each time that an IP changes.
 const maxStoredMemos = 500
 
-// store carries memos from one leader to the next, in a ConfigMap. A memo lists the former IPs of one Service, with an
+// Store carries memos from one leader to the next, in a ConfigMap. A memo lists the former IPs of one Service, with an
 // expiry time. *journal.Journal implements it.
-type store interface {
+type Store interface {
 	// Remembered returns what SetRemembered was last given, by this leader or by a previous one.
 	Remembered() []journal.Memo
 	// SetRemembered makes no request: the memos are stored together with the writes of the reconcile.
 	SetRemembered([]journal.Memo)
 }
 
-// memory remembers former IPs for a while: those of deleted Services, in case they are created again, and those that an
+// Memory remembers former IPs for a while: those of deleted Services, in case they are created again, and those that an
 // edit has taken away, in case it is undone. A Service prefers these IPs the next time that it needs one, but
 // never gives up a working IP for them. Expired memos stay in the store until its next write.
-type memory struct {
+type Memory struct {
 	// window is how long IPs are remembered. If it is 0, nothing is.
 	window time.Duration
-	store  store
+	store  Store
 
 	// memos is nil until it has been loaded from the store.
 	memos map[model.ServiceKey]journal.Memo
@@ -44,7 +46,12 @@ type memory struct {
 	previous []holder
 }
 
-// holder is a copy of the fields that memory needs from a Service with IPs. A pointer to the Service would prevent the
+// New returns a Memory that keeps IPs for the length of the window. The zero Memory keeps none.
+func New(window time.Duration, store Store) *Memory {
+	return &Memory{window: window, store: store}
+}
+
+// holder is a copy of the fields that Memory needs from a Service with IPs. A pointer to the Service would prevent the
 // entire list that contains it from being garbage-collected.
 type holder struct {
 	key         model.ServiceKey
@@ -53,8 +60,8 @@ type holder struct {
 	status      corev1.LoadBalancerStatus
 }
 
-// update notes which Services were deleted since the previous call, and returns all that is remembered, sorted by key.
-func (m *memory) update(services []*corev1.Service, now time.Time) []model.Remembered {
+// Update notes which Services were deleted since the previous call, and returns all that is remembered, sorted by key.
+func (m *Memory) Update(services []*corev1.Service, now time.Time) []model.Remembered {
 	if m.window <= 0 {
 		return nil
 	}
@@ -76,7 +83,7 @@ func (m *memory) update(services []*corev1.Service, now time.Time) []model.Remem
 }
 
 // oldestFirst returns all memos.
-func (m *memory) oldestFirst() []journal.Memo {
+func (m *Memory) oldestFirst() []journal.Memo {
 	return slices.SortedFunc(maps.Values(m.memos), func(a, b journal.Memo) int {
 		return cmp.Or(a.Until.Compare(b.Until), a.Key.Compare(b.Key))
 	})
@@ -84,7 +91,7 @@ func (m *memory) oldestFirst() []journal.Memo {
 
 // save passes the memos to the store. If there are too many, the namespaces with the most lose their oldest ones, so
 // that one tenant cannot evict those of the others.
-func (m *memory) save() {
+func (m *Memory) save() {
 	all := m.oldestFirst()
 	counts := map[string]int{}
 	for _, memo := range all {
@@ -117,20 +124,21 @@ func fairShare(demands []int, capacity int) int {
 }
 
 // load adopts the memos of the previous leader.
-func (m *memory) load() {
+func (m *Memory) load() {
 	m.memos = map[model.ServiceKey]journal.Memo{}
 	for _, memo := range m.store.Remembered() {
 		m.memos[memo.Key] = memo
 	}
 }
 
-func (m *memory) newMemo(r model.Remembered, now time.Time) journal.Memo {
+func (m *Memory) newMemo(r model.Remembered, now time.Time) journal.Memo {
 	return journal.Memo{Remembered: r, Until: now.Add(m.window).UTC().Truncate(time.Millisecond)}
 }
 
-// follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after update
+// Follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after Update
 // and before the plan is applied, so that the memos are stored before the IPs are revoked.
-func (m *memory) follow(services []model.Service, plan *ipam.Result, now time.Time) {
+func (m *Memory) Follow(services []model.Service, plan *ipam.Result, now time.Time) {
+	clearsIPs := func(d ipam.Decision) bool { return len(d.Cleared) > 0 }
 	if m.window <= 0 || !slices.ContainsFunc(plan.Services, clearsIPs) {
 		return
 	}
@@ -149,7 +157,7 @@ func (m *memory) follow(services []model.Service, plan *ipam.Result, now time.Ti
 
 // addDisplaced appends an IP to the memo of a Service. Earlier IPs stay in front, so that the Service prefers its
 // original IP even after two mistyped ranges in a row.
-func (m *memory) addDisplaced(key model.ServiceKey, ip netip.Addr, now time.Time) {
+func (m *Memory) addDisplaced(key model.ServiceKey, ip netip.Addr, now time.Time) {
 	ips := slices.Clone(m.memos[key].Addresses)
 	if len(ips) < model.MaxRequestedIPs && !slices.Contains(ips, ip) {
 		ips = append(ips, ip)
@@ -159,7 +167,7 @@ func (m *memory) addDisplaced(key model.ServiceKey, ip netip.Addr, now time.Time
 
 // addDeleted adds a memo for each Service with IPs that was deleted, or is no longer of type LoadBalancer. It reports
 // whether there were any.
-func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bool) {
+func (m *Memory) addDeleted(services []*corev1.Service, now time.Time) (added bool) {
 	currentType := make(map[types.UID]corev1.ServiceType, len(services))
 	for _, svc := range services {
 		currentType[svc.UID] = svc.Spec.Type
@@ -191,7 +199,7 @@ func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bo
 }
 
 // prune removes the memos that have expired, and those of recreated Services that have an IP again.
-func (m *memory) prune(services []*corev1.Service, now time.Time) {
+func (m *Memory) prune(services []*corev1.Service, now time.Time) {
 	maps.DeleteFunc(m.memos, func(_ model.ServiceKey, memo journal.Memo) bool { return !now.Before(memo.Until) })
 	if len(m.memos) == 0 {
 		return
@@ -203,8 +211,8 @@ func (m *memory) prune(services []*corev1.Service, now time.Time) {
 	}
 }
 
-// nextExpiry returns how long it is until the next memo expires, or 0 if there is none.
-func (m *memory) nextExpiry(now time.Time) time.Duration {
+// NextExpiry returns how long it is until the next memo expires, or 0 if there is none.
+func (m *Memory) NextExpiry(now time.Time) time.Duration {
 	all := m.oldestFirst()
 	if len(all) == 0 {
 		return 0
