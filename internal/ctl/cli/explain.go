@@ -5,14 +5,17 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/netip"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/explain"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 // explainCommand accepts "explain NAME" as a short form of "explain service NAME".
@@ -43,11 +46,12 @@ As in kubectl, svc/ and service/ name the kind. For a namespace with one of thes
 
 const explainServiceExample = `  heraldctl explain service shop/web
   heraldctl explain service -n shop web
-  heraldctl explain -n shop svc/web`
+  heraldctl explain -n shop svc/web
+  heraldctl explain 192.0.2.10`
 
 func explainServiceCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:               "service NAMESPACE/NAME",
+		Use:               "service NAMESPACE/NAME|IP",
 		Aliases:           []string{"services", "svc"},
 		Short:             "Diagnose a Service",
 		Long:              explainServiceLong,
@@ -62,8 +66,12 @@ func explainServiceCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-func explainService(cmd *cobra.Command, s *source, name string) error {
-	key, err := s.serviceKey(name)
+// explainService explains the Service with a name, or all that have an IP. No name of a Service is a valid IP.
+func explainService(cmd *cobra.Command, s *source, nameOrIP string) error {
+	if ip, err := netip.ParseAddr(nameOrIP); err == nil {
+		return explainIP(cmd, s, ip.Unmap())
+	}
+	key, err := s.serviceKey(nameOrIP)
 	if err != nil {
 		return err
 	}
@@ -71,10 +79,38 @@ func explainService(cmd *cobra.Command, s *source, name string) error {
 	if err != nil {
 		return err
 	}
+	return explainKey(cmd, s, ctl.NewView(c), key)
+}
+
+// explainIP explains the Service that has an IP. It names several that share it, and explains the first few.
+func explainIP(cmd *cobra.Command, s *source, ip netip.Addr) error {
+	const maxExplained, maxNamed = 3, 20
+	c, err := s.load(cmd, model.ServiceKey{})
+	if err != nil {
+		return err
+	}
 	view := ctl.NewView(c)
+	keys, err := explain.ServicesWith(view, ip)
+	if err != nil {
+		return err
+	}
+	if len(keys) == 1 {
+		return explainKey(cmd, s, view, keys[0])
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "Services %s share %s.\n", render.Enumerate(keys, maxNamed), ip)
+	for _, key := range keys[:min(len(keys), maxExplained)] {
+		fmt.Fprintln(cmd.OutOrStdout())
+		if err := explainKey(cmd, s, view, key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func explainKey(cmd *cobra.Command, s *source, view *ctl.View, key model.ServiceKey) error {
 	var clients []explain.ClientReport
 	if s.from == "" { // a dump has no metrics
-		metrics, err := s.speakerMetrics(c.Namespace)
+		metrics, err := s.speakerMetrics(view.Cluster.Namespace)
 		if err != nil {
 			return err
 		}
