@@ -100,7 +100,9 @@ linters:
           deny:
             - {pkg: github.com/heraldlb/herald/speaker, desc: "move shared code to internal/"}
         heraldctl:
-          files: ["!${config-path}/{cmd/heraldctl,internal/ctl,internal/docgen,internal/testing,e2etest}/**"]
+          files:
+            - "!${config-path}/{cmd/heraldctl,internal/ctl,internal/docgen,internal/testing,e2etest}/**"
+            - "!${config-path}/controller/diff_test.go" # it compares heraldctl's prediction with the controller
           deny:
             - {pkg: github.com/heraldlb/herald/internal/ctl, desc: "the daemons must not link heraldctl's libraries"}
             - {pkg: k8s.io/cli-runtime, desc: "it would link Kustomize into the daemons"}
@@ -112,10 +114,11 @@ linters:
             - {pkg: github.com/heraldlb/herald/internal/ctl, desc: "supporting packages are below the View"}
         ctl-commands:
           list-mode: lax
-          files: ["${config-path}/internal/ctl/{addresses,bgp,check,drain,l2,vip}/**", "!$test"]
+          files: ["${config-path}/internal/ctl/{addresses,bgp,check,diff,drain,l2,manifest,vip}/**", "!$test"]
           allow:
             - github.com/heraldlb/herald/internal/ctl/balance
             - github.com/heraldlb/herald/internal/ctl/cluster
+            - github.com/heraldlb/herald/internal/ctl/manifest
             - github.com/heraldlb/herald/internal/ctl/poll
             - github.com/heraldlb/herald/internal/ctl/render
           deny:
@@ -138,6 +141,7 @@ linters:
             - github.com/heraldlb/herald/internal/ctl/bgp
             - github.com/heraldlb/herald/internal/ctl/check
             - github.com/heraldlb/herald/internal/ctl/cluster
+            - github.com/heraldlb/herald/internal/ctl/diff
             - github.com/heraldlb/herald/internal/ctl/explain
             - github.com/heraldlb/herald/internal/ctl/helm
             - github.com/heraldlb/herald/internal/ctl/poll
@@ -168,7 +172,7 @@ linters:
         # Pure packages compute their results from their arguments alone. forbidigo keeps them from using the clock.
         pure:
           list-mode: lax
-          files: ["${config-path}/internal/{core,ctl/balance,kube/snapshot,kube/status}/**", "!$test"]
+          files: ["${config-path}/internal/{core,ctl/balance,kube/memory,kube/snapshot,kube/status}/**", "!$test"]
           deny:
             - {pkg: context, desc: "pure code does not block"}
             - {pkg: log, desc: "return a reason, and let the caller log it"}
@@ -302,7 +306,7 @@ linters:
     presets: [std-error-handling]
     rules:
       # Only the pure packages must not use the clock.
-      - path-except: (^|/)internal/(core|ctl/balance|kube/snapshot|kube/status)/
+      - path-except: (^|/)internal/(core|ctl/balance|kube/memory|kube/snapshot|kube/status)/
         text: pure code takes the time as an argument
         linters: [forbidigo]
       # Main packages: they own the context, the exit code and standard output.

@@ -35,6 +35,11 @@ var (
 	cloneSuffix = regexp.MustCompile(`-(\d+-g[0-9a-f]+|dirty)$`)
 )
 
+// CRD returns the CustomResourceDefinition of a resource, such as ipaddresspools, as YAML.
+func CRD(group, resource string) ([]byte, error) {
+	return files.ReadFile("herald/files/crds/" + group + "_" + resource + ".yaml")
+}
+
 // Build identifies a set of Herald's images. The zero value is the release that the chart's source refers to.
 type Build struct {
 	// Version is the image tag: v0.1.0 for a release, or the output of git describe for a build from a clone.

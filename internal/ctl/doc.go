@@ -11,7 +11,9 @@
 //	cli                                     flags, help, and the golden tests of all output
 //	install, migrate, ui                    commands that build on other commands
 //	status, explain                         diagnoses, which include BGP sessions and routes
-//	addresses, bgp, check, drain, l2, vip   commands that need no other command
+//	addresses, bgp, check, diff,            commands that need no other command
+//	drain, l2, vip
+//	manifest                                what kubectl apply would store, for diff
 //	ctl                                     the View
 //	cluster, render, balance, helm, poll    supporting packages
 package ctl

@@ -20,6 +20,7 @@ const long = `heraldctl installs, inspects and operates Herald.
   heraldctl install --addresses RANGE   install Herald with a pool of IPs
   heraldctl status                      find problems in the whole cluster
   heraldctl explain shop/web            find out why a Service is unreachable
+  heraldctl diff -f pools.yaml          predict how an edit would affect Services
   heraldctl ui                          show a live diagram in your browser
 
 It uses your kubeconfig or, inside a Pod, the ServiceAccount. Only install, upgrade, uninstall, migrate,
@@ -48,6 +49,7 @@ func rootCommand(s *source) *cobra.Command {
 		statusCommand(s),
 		addressesCommand(s),
 		explainCommand(s),
+		diffCommand(s),
 		checkCommand(s),
 		l2Command(s),
 		bgpCommand(s),

@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/charts"
 )
 
-func manifest(t *testing.T, args ...string) (text, notice string, err error) {
+func vipManifest(t *testing.T, args ...string) (text, notice string, err error) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	cmd := command()
@@ -36,7 +36,7 @@ func TestVIPManifest(t *testing.T) {
 	flags := []string{"--address", "192.0.2.9", "--address", "2001:db8::9", "--key-file", key}
 	want := []string{"vip", "--address=192.0.2.9,2001:db8::9", "--key-file=" + key}
 
-	text, notice, err := manifest(t, flags...)
+	text, notice, err := vipManifest(t, flags...)
 	var pod corev1.Pod
 	if err != nil || yaml.UnmarshalStrict([]byte(text), &pod) != nil {
 		t.Fatalf("%v:\n%s", err, text)
@@ -52,7 +52,7 @@ func TestVIPManifest(t *testing.T) {
 		t.Fatalf("the command must mention the new key without printing it: %s", notice)
 	}
 
-	text, notice, err = manifest(t, append(flags, "--kind", "daemonset")...)
+	text, notice, err = vipManifest(t, append(flags, "--kind", "daemonset")...)
 	var set appsv1.DaemonSet
 	if err != nil || yaml.UnmarshalStrict([]byte(text), &set) != nil ||
 		!slices.Equal(set.Spec.Template.Spec.Containers[0].Args, want) {
@@ -62,7 +62,7 @@ func TestVIPManifest(t *testing.T) {
 		t.Errorf("the key was replaced: %s", notice)
 	}
 
-	text, _, err = manifest(t, append(flags, "--kind", "systemd")...)
+	text, _, err = vipManifest(t, append(flags, "--kind", "systemd")...)
 	if err != nil || !strings.Contains(text, "\nExecStart=/usr/local/bin/herald-speaker vip \""+want[1]+"\" ") {
 		t.Errorf("%v:\n%s", err, text)
 	}
@@ -70,7 +70,7 @@ func TestVIPManifest(t *testing.T) {
 
 func TestVIPManifestMountsCredentials(t *testing.T) {
 	t.Parallel()
-	text, _, err := manifest(t, "--address=192.0.2.9", "--no-key", "--readyz-cert-file=/pki/client.crt",
+	text, _, err := vipManifest(t, "--address=192.0.2.9", "--no-key", "--readyz-cert-file=/pki/client.crt",
 		"--readyz-key-file=/pki/client.key", "--readyz-ca-file=/etc/herald/ca.crt", "--readyz-token-file=/tokens/vip")
 	var pod corev1.Pod
 	if err != nil || yaml.UnmarshalStrict([]byte(text), &pod) != nil {
@@ -100,7 +100,7 @@ func TestVIPManifestInvalidFlags(t *testing.T) {
 		"--address 192.0.2.9 --readyz-cert-file /a/crt":    "must be used together",
 		"--address 192.0.2.9 --readyz-ca-file /a/crt":      "requires --readyz-token-file or",
 	} {
-		if text, _, err := manifest(t, strings.Fields(args)...); text != "" || err == nil ||
+		if text, _, err := vipManifest(t, strings.Fields(args)...); text != "" || err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %q and %v, want an error with %q", args, text, err, want)
 		}

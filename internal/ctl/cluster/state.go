@@ -59,6 +59,11 @@ type State struct {
 	Taken metav1.Time `json:"taken"`
 }
 
+// SnapshotOptions returns the flags with which Herald reads the cluster.
+func (c *State) SnapshotOptions() snapshot.Options {
+	return snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
+}
+
 // RememberedService is a deleted or displaced Service, with the IPs that the controller keeps for it until a deadline.
 type RememberedService struct {
 	Namespace string       `json:"namespace"`

@@ -6,13 +6,11 @@ import (
 	"net/netip"
 	"slices"
 
-	"k8s.io/utils/ptr"
-
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/diff"
 )
 
 // renumbering lists Services by how a change to the pools affects their assigned IPs.
@@ -34,25 +32,20 @@ func planRenumbering(c, next *cluster.State) renumbering {
 		return r
 	}
 	inPools := inPoolsOf(c)
-	v := ctl.NewView(next)
-	for i := range v.Snapshot.Services {
-		svc := &v.Snapshot.Services[i]
-		d := v.IPAM.DecisionOf(svc.Key)
-		// svc.Assigned are the IPs in the status, and d.Addresses those that the allocator would assign. Contested
-		// means that another controller keeps writing the status.
-		if len(svc.Assigned) == 0 || svc.Deleting || svc.Contested || d.Reason.Code == reason.OtherLoadBalancer {
+	allocations := diff.Settle(next).Allocations()
+	for _, svc := range ctl.NewView(next).Snapshot.Services {
+		a := allocations[svc.Key]
+		// svc.Assigned are the IPs in the status. Contested means that another controller keeps writing them.
+		if len(svc.Assigned) == 0 || svc.Deleting || svc.Contested || a.Reason.Code == reason.OtherLoadBalancer {
 			continue
-		}
-		isLost := func(ip netip.Addr) bool {
-			return !slices.Contains(d.Addresses, ip) || lacksLease(pools, d.Pools, ip)
 		}
 		// IPs are another load balancer's if no annotation names their pool, and no current pool contains them.
 		isLeftover := len(svc.AssignedPools) == 0 && !slices.ContainsFunc(svc.Assigned, inPools)
-		getsIP := len(d.Addresses) > 0 || d.Reason.Code == reason.LeasePending
+		getsIP := len(a.IPs) > 0 || a.Reason.Code == reason.LeasePending
 		switch {
 		case len(pools) == 0:
 			r.Dropped = append(r.Dropped, svc.Key.String())
-		case !slices.ContainsFunc(svc.Assigned, isLost):
+		case a.HasAll(svc.Assigned):
 			r.Kept = append(r.Kept, svc.Key.String())
 		case isLeftover && getsIP:
 			r.Adopted = append(r.Adopted, svc.Key.String())
@@ -112,22 +105,4 @@ func inPoolsOf(c *cluster.State) func(netip.Addr) bool {
 	return func(ip netip.Addr) bool {
 		return slices.ContainsFunc(pools, func(p model.Pool) bool { return p.Contains(ip) })
 	}
-}
-
-// lacksLease reports whether all the named pools use DHCP, and none has leased the IP. That happens when a pool is
-// converted to DHCP: the Service keeps its IP only until the server refuses it.
-func lacksLease(pools []*v1beta1.IPAddressPool, names []string, ip netip.Addr) bool {
-	isForIP := func(lease v1beta1.Lease) bool { return lease.Address == ip.String() }
-	lacks := false
-	for _, pool := range pools {
-		if !slices.Contains(names, pool.Name) {
-			continue
-		}
-		leases := ptr.Deref(pool.Status.DHCP, v1beta1.DHCPStatus{}).Leases
-		if pool.Spec.DHCP == nil || slices.ContainsFunc(leases, isForIP) {
-			return false
-		}
-		lacks = true
-	}
-	return lacks
 }
