@@ -29,7 +29,6 @@ import (
 func planPage(c *allocationReconciler) string {
 	w := httptest.NewRecorder()
 	r := httptest.NewRequest("GET", "/debug/plan", nil)
-	r.RemoteAddr = "127.0.0.1:1"
 	c.page.ServeHTTP(w, r)
 	return w.Body.String()
 }

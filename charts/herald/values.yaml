@@ -65,8 +65,8 @@ prometheus:
   scrapeAnnotations: false
   # -- Metrics port.
   metricsPort: 9120
-  # -- Require HTTPS and authorization for metrics.
-  secure: false
+  # -- Require HTTPS and a token for metrics, except from localhost.
+  secure: true
   # -- ServiceAccount of Prometheus, to grant it access.
   serviceAccount: ""
   # -- Namespace of the Prometheus ServiceAccount. Empty: the release namespace.

@@ -112,6 +112,18 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: herald-metrics-reader
+  labels:
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "v0.1.0"
+rules:
+  - nonResourceURLs: [/metrics]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: herald-speaker
   labels:
     app.kubernetes.io/name: herald

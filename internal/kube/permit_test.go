@@ -23,7 +23,8 @@ import (
 type reviews struct {
 	connections chan net.Conn
 	asked       atomic.Int32
-	down        atomic.Bool
+	// down makes it return errors, and hung makes it return nothing. revoked takes the permission from Prometheus.
+	down, hung, revoked atomic.Bool
 }
 
 // Accept implements net.Listener, as Close and Addr do.
@@ -50,6 +51,9 @@ func (s *reviews) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	var may authorizationv1.SelfSubjectAccessReview
 	switch user := r.Header.Get("Authorization"); {
+	case s.hung.Load():
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
 	case s.down.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case user == "Bearer guessed":
@@ -59,9 +63,52 @@ func (s *reviews) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 	default:
 		what := may.Spec.NonResourceAttributes
-		may.Status.Allowed = user == "Bearer prometheus" &&
+		may.Status.Allowed = user == "Bearer prometheus" && !s.revoked.Load() &&
 			*what == authorizationv1.NonResourceAttributes{Path: "/metrics", Verb: "get"}
 		_ = json.NewEncoder(w).Encode(&may)
+	}
+}
+
+// protectedPage is a page behind requirePermission, with its API server.
+type protectedPage struct {
+	t       *testing.T
+	api     *reviews
+	handler http.Handler
+}
+
+func newProtectedPage(t *testing.T) protectedPage {
+	t.Helper()
+	server := &reviews{connections: make(chan net.Conn)}
+	api := &http.Server{Handler: server}
+	api.SetKeepAlivesEnabled(false)
+	go func() { _ = api.Serve(server) }()
+	t.Cleanup(func() { close(server.connections) })
+	// The component's own credentials must not count.
+	own := &rest.Config{Host: "http://x", Dial: server.dial, QPS: -1, BearerToken: "prometheus"}
+	own.ContentType = runtime.ContentTypeJSON
+	page := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "secret") })
+	return protectedPage{t: t, api: server, handler: requirePermission(own, page)}
+}
+
+func (p protectedPage) get(client, path, authorization string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	r := httptest.NewRequest("GET", path, nil)
+	r.RemoteAddr = client
+	r.Header.Set("Authorization", authorization)
+	p.handler.ServeHTTP(w, r)
+	return w
+}
+
+// check sends a request from another host, and expects a status and a number of requests to the API server.
+func (p protectedPage) check(why, path, authorization string, status int, reviews int32) {
+	p.t.Helper()
+	p.api.asked.Store(0)
+	w := p.get("192.0.2.1:1", path, authorization)
+	if w.Code != status || (w.Body.String() == "secret") != (status == 200) {
+		p.t.Errorf("%s: status %d, body %q; want status %d", why, w.Code, w.Body, status)
+	}
+	if got := p.api.asked.Load(); got != reviews {
+		p.t.Errorf("%s: %d requests to the API server, want %d", why, got, reviews)
 	}
 }
 
@@ -70,44 +117,64 @@ func (s *reviews) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func TestPermitted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		server := &reviews{connections: make(chan net.Conn)}
-		api := &http.Server{Handler: server}
-		api.SetKeepAlivesEnabled(false)
-		go func() { _ = api.Serve(server) }()
-		defer close(server.connections)
-		// The component's own credentials must not count.
-		own := &rest.Config{Host: "http://x", Dial: server.dial, QPS: -1, BearerToken: "prometheus"}
-		own.ContentType = runtime.ContentTypeJSON
-		h := requirePermission(own,
-			http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "secret") }),
-		)
-		check := func(why, path, authorization string, status int, questions int32) {
-			t.Helper()
-			server.asked.Store(0)
-			w := httptest.NewRecorder()
-			r := httptest.NewRequest("GET", path, nil)
-			r.Header.Set("Authorization", authorization)
-			h.ServeHTTP(w, r)
-			if w.Code != status || (w.Body.String() == "secret") != (status == 200) {
-				t.Errorf("%s: status %d, body %q; want status %d", why, w.Code, w.Body, status)
-			}
-			if got := server.asked.Load(); got != questions {
-				t.Errorf("%s: %d questions to the API server, want %d", why, got, questions)
-			}
-		}
-		check("no token", "/metrics", "", 401, 0)
-		check("an empty token", "/metrics", "Bearer ", 401, 0)
-		check("a password", "/metrics", "Basic eDp4", 401, 0)
-		check("a wrong token", "/metrics", "Bearer guessed", 401, 1)
-		check("somebody else", "/metrics", "Bearer other", 403, 1)
-		check("Prometheus", "/metrics", "Bearer prometheus", 200, 1)
-		check("Prometheus again", "/metrics", "Bearer prometheus", 200, 0)
-		check("another path", "/debug/plan", "Bearer prometheus", 403, 1)
-		server.down.Store(true)
-		check("Prometheus while the API server is down", "/metrics", "Bearer prometheus", 200, 0)
-		check("a new client while the API server is down", "/metrics", "Bearer new", 503, 1)
-		server.down.Store(false)
+		p := newProtectedPage(t)
+		p.check("no token", "/metrics", "", 401, 0)
+		p.check("an empty token", "/metrics", "Bearer ", 401, 0)
+		p.check("a password", "/metrics", "Basic eDp4", 401, 0)
+		p.check("a wrong token", "/metrics", "Bearer guessed", 401, 1)
+		p.check("somebody else", "/metrics", "Bearer other", 403, 1)
+		p.check("Prometheus", "/metrics", "Bearer prometheus", 200, 1)
+		p.check("Prometheus again", "/metrics", "Bearer prometheus", 200, 0)
+		p.check("another path", "/debug/plan", "Bearer prometheus", 403, 1)
 		time.Sleep(permitTime + time.Second)
-		check("Prometheus after a while", "/metrics", "Bearer prometheus", 200, 1)
+		p.check("Prometheus after a while", "/metrics", "Bearer prometheus", 200, 1)
+		if w := p.get("[::1]:1", "/metrics", ""); w.Code != 200 {
+			t.Errorf("localhost without a token: status %d, want 200", w.Code)
+		}
+	})
+}
+
+func TestAcceptedTokenOutlastsAPIServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newProtectedPage(t)
+		p.check("before the outage", "/metrics", "Bearer prometheus", 200, 1)
+		p.api.down.Store(true)
+		for range 5 {
+			time.Sleep(permitMemory / 2)
+			p.check("during the outage", "/metrics", "Bearer prometheus", 200, 1)
+			p.check("the next scrape", "/metrics", "Bearer prometheus", 200, 0)
+			p.check("a new client", "/metrics", "Bearer new", 503, 1)
+		}
+
+		p.api.down.Store(false)
+		p.api.revoked.Store(true)
+		time.Sleep(permitTime + time.Second)
+		p.check("revoked after the outage", "/metrics", "Bearer prometheus", 403, 1)
+		p.api.down.Store(true)
+		p.check("revoked, in the next outage", "/metrics", "Bearer prometheus", 503, 1)
+	})
+}
+
+// A scrape must neither time out with the API server, nor queue behind an unknown token.
+func TestAcceptedTokenIsServedWhileAPIServerHangs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newProtectedPage(t)
+		p.check("before the outage", "/metrics", "Bearer prometheus", 200, 1)
+		time.Sleep(permitTime + time.Second)
+		p.api.hung.Store(true)
+		newClient := make(chan int)
+		go func() { newClient <- p.get("192.0.2.2:1", "/metrics", "Bearer new").Code }()
+		synctest.Wait()
+
+		start := time.Now()
+		p.check("during the outage", "/metrics", "Bearer prometheus", 200, 1)
+		if waited := time.Since(start); waited > renewTimeout {
+			t.Errorf("the scrape took %s, want at most %s", waited, renewTimeout)
+		}
+		if code := <-newClient; code != 503 {
+			t.Errorf("a new client: status %d, want 503", code)
+		}
 	})
 }

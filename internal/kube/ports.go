@@ -6,8 +6,10 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"log/slog"
 	"net/http"
 
+	"github.com/go-logr/logr"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -19,7 +21,8 @@ import (
 type Ports struct {
 	// Metrics serves /metrics and /debug/plan; 0 turns it off.
 	Metrics uint16
-	// Secure enables HTTPS and RBAC authorization on the metrics port. Otherwise anyone can read the metrics.
+	// Secure enables HTTPS and RBAC authorization on the metrics port, except for clients on localhost. Otherwise
+	// anyone can read the metrics.
 	Secure bool
 	// CertPath is a directory that contains tls.crt and tls.key. If it is empty, a self-signed certificate is used.
 	CertPath string
@@ -35,6 +38,8 @@ type Endpoints struct {
 	LiveChecks, ReadyChecks map[string]healthz.Checker
 	// Pages is the handler of the metrics port.
 	Pages http.Handler
+	// OpenPages are further pages on the metrics port, by http.ServeMux pattern. They never require a token.
+	OpenPages map[string]http.HandlerFunc
 }
 
 // AddServers opens the health and metrics ports, and adds their servers to a Manager. cfg is the configuration that was
@@ -49,6 +54,8 @@ func AddServers(ctx context.Context, mgr manager.Manager, cfg *rest.Config, port
 			return err
 		}
 		server.Name = name
+		// Otherwise each failed TLS handshake, which anyone can cause, is printed. The Manager logs at debug level.
+		server.Server.ErrorLog = slog.NewLogLogger(logr.ToSlogHandler(mgr.GetLogger()), slog.LevelInfo)
 		return mgr.Add(server)
 	}
 	if ports.Health != 0 {
@@ -60,12 +67,18 @@ func AddServers(ctx context.Context, mgr manager.Manager, cfg *rest.Config, port
 	if ports.Metrics == 0 {
 		return nil
 	}
+	mux := http.NewServeMux()
+	for pattern, page := range endpoints.OpenPages {
+		mux.Handle(pattern, page)
+	}
 	if !ports.Secure {
-		return add("metrics", ports.Metrics, nil, endpoints.Pages)
+		mux.Handle("/", endpoints.Pages)
+		return add("metrics", ports.Metrics, nil, mux)
 	}
 	certificate, err := telemetry.Certificate(ports.CertPath)
 	if err != nil {
-		return fmt.Errorf("--metrics-secure: %w", err)
+		return fmt.Errorf("--metrics-cert-path: %w", err)
 	}
-	return add("metrics", ports.Metrics, certificate, requirePermission(cfg, endpoints.Pages))
+	mux.Handle("/", requirePermission(cfg, endpoints.Pages))
+	return add("metrics", ports.Metrics, certificate, mux)
 }

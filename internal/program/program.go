@@ -119,8 +119,8 @@ func ServeFlags(cmd *cobra.Command, which *snapshot.Options, o *kube.Ports) {
 		"serve only Services with this loadBalancerClass (default: Services without a class)")
 	f.Uint16Var(&o.Metrics, "port", 9120,
 		"port for /metrics and /debug/plan; 0 disables")
-	f.BoolVar(&o.Secure, "metrics-secure", false,
-		"require HTTPS and Kubernetes authorization on --port")
+	f.BoolVar(&o.Secure, "metrics-secure", true,
+		"require HTTPS and Kubernetes authorization on --port, except from localhost")
 	f.StringVar(&o.CertPath, "metrics-cert-path", "",
 		"directory with tls.crt and tls.key for --metrics-secure (default: self-signed)")
 	f.Uint16Var(&o.Health, "health-probe-port", 17472,

@@ -4,9 +4,7 @@ package telemetry
 
 import (
 	"encoding/json"
-	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -40,8 +38,7 @@ func (v PlanView) withoutSharingKeys() PlanView {
 	return v
 }
 
-// PlanPage holds the last PlanView. It answers only to clients on the same host,
-// and to `kubectl port-forward`. The zero value is ready for use.
+// PlanPage holds the last PlanView. The zero value is ready for use.
 type PlanPage struct {
 	last atomic.Pointer[func() PlanView]
 }
@@ -51,11 +48,7 @@ type PlanPage struct {
 func (p *PlanPage) Set(view func() PlanView) { p.last.Store(&view) }
 
 // ServeHTTP implements http.Handler.
-func (p *PlanPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !fromThisHost(r) {
-		http.Error(w, "only available from localhost: use kubectl port-forward", http.StatusForbidden)
-		return
-	}
+func (p *PlanPage) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	last := p.last.Load()
 	if last == nil {
 		http.Error(w, "there is no plan yet", http.StatusServiceUnavailable)
@@ -69,18 +62,4 @@ func (p *PlanPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	// An error here means that the reader went away.
 	_, _ = w.Write(append(b, '\n'))
-}
-
-// fromThisHost reports whether the client is on this host: its source address is a loopback address, or equals the
-// destination address.
-func fromThisHost(r *http.Request) bool {
-	from, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil {
-		return false
-	}
-	if from.Addr().Unmap().IsLoopback() {
-		return true
-	}
-	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	return ok && local.AddrPort().Addr().Unmap() == from.Addr().Unmap()
 }

@@ -198,24 +198,24 @@ func addClients(m *Metrics, state func() []health.Counts, skipped func() []uint6
 		values: func(c *counts) []string { return []string{c.Service.String()} },
 		metrics: []metric[counts]{
 			{
-				name: health.MetricAnswered, kind: counter,
+				name: "herald_client_connections_answered_total", kind: counter,
 				help:  "Connection attempts without a SYN retransmit: accepted, refused or abandoned.",
 				value: func(c *counts) float64 { return float64(c.Answered) },
 			},
 			{
-				name: health.MetricUnanswered, kind: counter,
+				name: "herald_client_connections_unanswered_total", kind: counter,
 				help:  "Connection attempts whose SYN was retransmitted.",
 				value: func(c *counts) float64 { return float64(c.Unanswered) },
 			},
 			{
-				name: health.MetricLastAnswered, kind: gauge,
+				name: "herald_client_last_answered_timestamp_seconds", kind: gauge,
 				help:  "Unix time of the last answered attempt, or 0.",
 				value: func(c *counts) float64 { return float64(max(0, c.LastAnswered.Unix())) },
 			},
 		},
 	})
 	addScalar(m, skipped, metric[uint64]{
-		name: health.MetricSkipped, kind: counter,
+		name: "herald_client_syns_skipped_total", kind: counter,
 		help: "SYNs not examined: over 1,000 per second per NIC, or over 10,000 pending attempts. " +
 			"While it grows, the other client metrics are incomplete.",
 		value: func(n *uint64) float64 { return float64(*n) },

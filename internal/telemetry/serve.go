@@ -8,13 +8,11 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
@@ -34,13 +32,14 @@ const (
 	shutdownTimeout = time.Second
 )
 
-// Pages returns the handler of the metrics port: /metrics and /debug/plan. The metrics are those of r, and those
-// of controller-runtime, which include the reconcilers, the API client, the Go runtime and the process.
+// Pages returns the handler of the metrics port: /metrics, and /debug/plan for clients on localhost. The metrics are
+// those of r, and those of controller-runtime, which include the reconcilers, the API client, the Go runtime and the
+// process.
 func Pages(r *prometheus.Registry, plan *PlanPage) http.Handler {
 	mux := http.NewServeMux()
 	all := prometheus.Gatherers{r, ctrlmetrics.Registry}
 	mux.Handle("GET /metrics", promhttp.HandlerFor(all, promhttp.HandlerOpts{}))
-	mux.Handle("GET /debug/plan", plan)
+	mux.Handle("GET /debug/plan", localhostOnly(plan))
 	return oneAtATime(mux)
 }
 
@@ -67,31 +66,6 @@ func oneAtATime(h http.Handler) http.Handler {
 	}), pageTimeout, "busy: try again\n")
 }
 
-// Certificate returns a server's TLS configuration. dir must contain tls.crt and tls.key, as a mounted
-// kubernetes.io/tls Secret does. They are reloaded for each connection, so rotation needs no restart. If dir is empty,
-// Certificate generates a self-signed certificate.
-func Certificate(dir string) (*tls.Config, error) {
-	load := func() (*tls.Certificate, error) {
-		c, err := tls.LoadX509KeyPair(filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
-		return &c, err
-	}
-	if dir == "" {
-		crt, key, err := cert.GenerateSelfSignedCertKey("herald", nil, nil)
-		if err != nil {
-			return nil, fmt.Errorf("generate a certificate: %w", err)
-		}
-		own, err := tls.X509KeyPair(crt, key)
-		load = func() (*tls.Certificate, error) { return &own, err }
-	}
-	if _, err := load(); err != nil {
-		return nil, fmt.Errorf("read the certificate: %w", err)
-	}
-	return &tls.Config{
-		MinVersion:     tls.VersionTLS12,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return load() },
-	}, nil
-}
-
 // NewServer listens on an address, and returns a server for a Manager that answers HTTP there, or HTTPS if there is a
 // TLS configuration. It limits the number, the size and the duration of requests.
 func NewServer(ctx context.Context, address string, secure *tls.Config, h http.Handler) (*manager.Server, error) {
@@ -102,7 +76,7 @@ func NewServer(ctx context.Context, address string, secure *tls.Config, h http.H
 	}
 	l = listener.Limit(l, maxConnections)
 	if secure != nil {
-		l = tls.NewListener(l, secure)
+		l = tlsListener{Listener: l, config: secure}
 	}
 	server := &http.Server{
 		Handler:        h,

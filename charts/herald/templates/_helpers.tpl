@@ -168,6 +168,9 @@ API server would reject the result.
 {{- $all := dict }}
 {{- if .root.Values.prometheus.scrapeAnnotations }}
 {{- $all = dict "prometheus.io/scrape" "true" "prometheus.io/port" (toString .root.Values.prometheus.metricsPort) }}
+{{- if .root.Values.prometheus.secure }}
+{{- $_ := set $all "prometheus.io/scheme" "https" }}
+{{- end }}
 {{- end }}
 {{- with mergeOverwrite $all (deepCopy .component.podAnnotations) }}
 {{- toYaml . }}
@@ -197,11 +200,10 @@ API server would reject the result.
 {{/* metricsArgs takes a dict of root and secret, the name of the Secret with the certificate. */}}
 {{- define "herald.metricsArgs" -}}
 - --port={{ .root.Values.prometheus.metricsPort }}
-{{- if .root.Values.prometheus.secure }}
-- --metrics-secure
-{{- if .secret }}
+{{- if not .root.Values.prometheus.secure }}
+- --metrics-secure=false
+{{- else if .secret }}
 - --metrics-cert-path=/etc/herald-metrics
-{{- end }}
 {{- end }}
 {{- end }}
 

@@ -48,7 +48,7 @@ MetalLB's chart ignores this too:
 {{- $warnings = append $warnings (printf "Ignoring %s.readinessProbe.port: all probes use port %s." $name $port) }}
 {{- end }}
 {{- if and (include "herald.metricsSecret" $component) (not $.Values.prometheus.secure) }}
-{{- $warnings = append $warnings (printf "Ignoring %sMetricsTLSSecret: metrics use plain HTTP unless prometheus.secure is true." $name) }}
+{{- $warnings = append $warnings (printf "Ignoring %sMetricsTLSSecret: metrics use plain HTTP because prometheus.secure is false." $name) }}
 {{- end }}
 {{- if and $values.resources (ne (toYaml $values.resources) (include "herald.resources" $values.resources)) }}
 {{- $warnings = append $warnings (printf "%s.resources: a request exceeded its limit and was lowered to match. Set both." $name) }}

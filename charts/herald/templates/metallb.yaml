@@ -32,11 +32,11 @@ _warnings.tpl lists the values that are ignored.
 {{- range list "cipherSuites" "curvePreferences" "minVersion" }}
 {{- $setting := get ($v.tls | default dict) . }}
 {{- if and $setting (ne $setting "VersionTLS12") }}
-{{- $errors = append $errors (printf "tls.%s: not configurable. With prometheus.secure=true, Herald uses TLS 1.2 or later with Go's defaults. Remove the value if that is acceptable" .) }}
+{{- $errors = append $errors (printf "tls.%s: not configurable. Herald uses TLS 1.2 or later with Go's defaults. Remove the value if that is acceptable" .) }}
 {{- end }}
 {{- end }}
 {{- with $v.prometheus.secureMetricsPort }}
-{{- $errors = append $errors (printf "prometheus.secureMetricsPort: Herald has a single metrics port. Remove the value, and set prometheus.secure=true and prometheus.metricsPort=%v" .) }}
+{{- $errors = append $errors (printf "prometheus.secureMetricsPort: Herald has a single metrics port. Remove the value, and set prometheus.metricsPort=%v" .) }}
 {{- end }}
 {{- range list "controller" "speaker" }}
 {{- $repository := (get $v .).image.repository }}

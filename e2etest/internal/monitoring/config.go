@@ -12,16 +12,21 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/e2etest/internal/harness"
+	"github.com/heraldlb/herald/e2etest/internal/markdown"
 )
 
 const (
 	configFile = "prometheus.yaml"
 	rulesFile  = "rules.yaml"
+	namespace  = "metallb-system"
+	// guide begins with the chart values that enable monitoring.
+	guide = "docs/how-to/monitoring.md"
 )
 
 // object is a YAML mapping.
@@ -29,6 +34,7 @@ type object = map[string]any
 
 // manifest combines the relevant fields of a PodMonitor, a PrometheusRule and a ConfigMap.
 type manifest struct {
+	Kind     string
 	Metadata struct{ Name string }
 	Spec     struct {
 		Selector            struct{ MatchLabels labels.Set }
@@ -39,9 +45,12 @@ type manifest struct {
 }
 
 type endpoint struct {
-	Port        string
-	HonorLabels bool
-	Relabelings []struct {
+	Port          string
+	Scheme        string
+	TLSConfig     struct{ InsecureSkipVerify bool }
+	Authorization struct{ Credentials secretKey }
+	HonorLabels   bool
+	Relabelings   []struct {
 		SourceLabels []string
 		TargetLabel  string
 	}
@@ -52,13 +61,20 @@ type chart struct {
 	monitors []manifest
 	rules    []object
 	panels   []panel
+	// access has the manifests of the monitors' ServiceAccount, its token and its ClusterRoleBinding.
+	access []byte
 }
 
 func renderChart(ctx context.Context, lab harness.Testbed, o Options) (*chart, error) {
+	guideValues := filepath.Join(o.Dir, "guide-values.yaml")
+	if err := writeGuideValues(o.Root, guideValues); err != nil {
+		return nil, err
+	}
 	out, err := lab.Exec(ctx, host, "helm", "template", "herald", filepath.Join(o.Root, "charts/herald"),
-		"--namespace", "metallb-system", "--values", o.Values,
+		"--namespace", namespace, "--values", strings.Join(append([]string{guideValues}, o.Values...), ","),
 		"--api-versions", "monitoring.coreos.com/v1",
 		"--show-only", "templates/podmonitors.yaml",
+		"--show-only", "templates/metricsroles.yaml",
 		"--show-only", "templates/prometheusrule.yaml",
 		"--show-only", "templates/dashboard.yaml")
 	if err != nil {
@@ -73,13 +89,24 @@ func renderChart(ctx context.Context, lab harness.Testbed, o Options) (*chart, e
 	return &c, nil
 }
 
+func writeGuideValues(root, file string) error {
+	page, err := markdown.Read(root, guide)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(page.Blocks[0].Text), 0o600)
+}
+
 func (c *chart) add(document []byte) error {
 	var m manifest
 	if err := yaml.Unmarshal(document, &m); err != nil {
 		return err
 	}
-	if len(m.Spec.PodMetricsEndpoints) > 0 {
+	switch m.Kind {
+	case "PodMonitor":
 		c.monitors = append(c.monitors, m)
+	case "ServiceAccount", "Secret", "ClusterRoleBinding":
+		c.access = fmt.Appendf(c.access, "---\n%s\n", document)
 	}
 	for _, group := range m.Spec.Groups {
 		for _, rule := range group.Rules {
@@ -98,10 +125,14 @@ func (c *chart) add(document []byte) error {
 }
 
 // writeConfig writes configFile and rulesFile.
-func (c *chart) writeConfig(dir string) error {
+func (c *chart) writeConfig(ctx context.Context, granted access, dir string) error {
 	var jobs []object
 	for _, monitor := range c.monitors {
-		jobs = append(jobs, scrapeConfig(monitor))
+		token, err := granted.read(ctx, monitor.Spec.PodMetricsEndpoints[0].Authorization.Credentials)
+		if err != nil {
+			return fmt.Errorf("read the token of PodMonitor %s: %w", monitor.Metadata.Name, err)
+		}
+		jobs = append(jobs, scrapeConfig(monitor, token))
 	}
 	config := object{
 		"global":         object{"scrape_interval": "2s", "evaluation_interval": "1s"},
@@ -116,7 +147,7 @@ func (c *chart) writeConfig(dir string) error {
 }
 
 // scrapeConfig translates a PodMonitor as the Prometheus Operator does.
-func scrapeConfig(monitor manifest) object {
+func scrapeConfig(monitor manifest, token string) object {
 	e := monitor.Spec.PodMetricsEndpoints[0]
 	relabelings := []object{
 		{"source_labels": []string{"__meta_kubernetes_pod_phase"}, "action": "drop", "regex": "Failed|Succeeded"},
@@ -130,6 +161,9 @@ func scrapeConfig(monitor manifest) object {
 	}
 	return object{
 		"job_name":        monitor.Metadata.Name,
+		"scheme":          e.Scheme,
+		"tls_config":      object{"insecure_skip_verify": e.TLSConfig.InsecureSkipVerify},
+		"authorization":   object{"credentials": token},
 		"honor_labels":    e.HonorLabels,
 		"relabel_configs": relabelings,
 		"file_sd_configs": []object{{"files": []string{monitor.targetsFile()}}},

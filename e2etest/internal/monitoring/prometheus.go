@@ -9,6 +9,7 @@ package monitoring
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -26,12 +27,12 @@ const (
 	address = "127.0.0.1:9090"
 )
 
-// Options configure Start. All fields are required.
+// Options configure Start.
 type Options struct {
 	// Root is the repository root.
 	Root string
-	// Values is a chart values file that enables the PodMonitors, the PrometheusRule and the dashboard.
-	Values string
+	// Values are optional files with chart values, in addition to those of the monitoring guide.
+	Values []string
 	// Dir receives the server's configuration, log and data.
 	Dir string
 }
@@ -43,16 +44,26 @@ type Prometheus struct {
 	dir      string
 	monitors []manifest
 	panels   []panel
+	access   access
 }
 
 // Start starts Prometheus, and does not wait for it to become ready. It scrapes nothing until Discover is called.
 // The caller must call Stop.
-func Start(ctx context.Context, lab harness.Testbed, o Options) (*Prometheus, error) {
+func Start(ctx context.Context, lab harness.Testbed, o Options) (_ *Prometheus, err error) {
 	rendered, err := renderChart(ctx, lab, o)
 	if err != nil {
 		return nil, err
 	}
-	if err := rendered.writeConfig(o.Dir); err != nil {
+	granted := access{lab: lab, manifest: rendered.access}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, granted.revoke())
+		}
+	}()
+	if err := granted.grant(ctx); err != nil {
+		return nil, err
+	}
+	if err := rendered.writeConfig(ctx, granted, o.Dir); err != nil {
 		return nil, err
 	}
 	cmd, err := lab.Command(ctx, host, filepath.Join(o.Root, "bin/prometheus/usr/bin/prometheus"),
@@ -77,6 +88,7 @@ func Start(ctx context.Context, lab harness.Testbed, o Options) (*Prometheus, er
 		dir:      o.Dir,
 		monitors: rendered.monitors,
 		panels:   rendered.panels,
+		access:   granted,
 	}, nil
 }
 
@@ -92,10 +104,11 @@ func newClient(lab harness.Testbed) *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: dial}}
 }
 
-// Stop kills the server.
-func (p *Prometheus) Stop() {
+// Stop kills the server, and deletes its credentials.
+func (p *Prometheus) Stop() error {
 	_ = p.cmd.Cancel()
 	_ = p.cmd.Wait() // it only reports the kill
+	return p.access.revoke()
 }
 
 // FiringAlerts returns the sorted names of the firing alerts. It fails unless every rule was evaluated successfully.

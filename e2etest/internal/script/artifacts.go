@@ -7,15 +7,14 @@ package script
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
 
-const metricsPort = "9120"
+	"github.com/heraldlb/herald/e2etest/internal/harness"
+)
 
 // keptKinds are the resources that are saved when a scenario fails.
 const keptKinds = "nodes,services,endpointslices,pods,deployments,replicasets,daemonsets,configmaps,leases," +
@@ -66,7 +65,7 @@ func (s *session) collectPlans(ctx context.Context, keep func(string, []byte, er
 		return
 	}
 	for _, pod := range pods.Items {
-		url := "http://" + net.JoinHostPort(pod.Status.PodIP, metricsPort) + "/debug/plan"
+		url := "http://localhost:" + harness.MetricsPort + "/debug/plan"
 		curl := []string{"curl", "-sS", "-f", "-m", "5", url}
 		if !pod.Spec.HostNetwork {
 			curl = append([]string{"sh", "-c", `nsenter --net --target=$(pidof -s controller) "$@"`, "sh"}, curl...)

@@ -10,15 +10,23 @@ import (
 	"fmt"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/heraldlb/herald/e2etest/internal/monitoring"
 )
 
 func monitoringCommands() map[string]command {
 	return map[string]command{
+		"metrics": {
+			usage: "POD",
+			help: "Print the metrics of one of Herald's Pods, scraped with a token. While the API server is " +
+				"unreachable, use NODE curl http://localhost:9120/metrics, which needs none.",
+			run: metrics,
+		},
 		"prometheus": {
-			usage: "VALUES-FILE",
-			help: "Start Prometheus with the PodMonitors, alerts and dashboard that the chart renders for these " +
-				"values. Alerts fire without their usual delay.",
+			usage: "[VALUES-FILE...]",
+			help: "Start Prometheus with the PodMonitors, alerts and dashboard that the chart renders for the values " +
+				"in the monitoring guide, and those in the files. Alerts fire without their usual delay.",
 			run: startPrometheus,
 		},
 		"signals": {
@@ -38,18 +46,26 @@ func monitoringCommands() map[string]command {
 
 var errNoPrometheus = errors.New("run the prometheus command first")
 
-func startPrometheus(_ context.Context, s *session, args []string) (_ string, err error) {
+func metrics(ctx context.Context, s *session, args []string) (string, error) {
 	if len(args) != 1 {
-		return "", fmt.Errorf("want a values file, got %q", args)
+		return "", fmt.Errorf("want one Pod, got %q", args)
 	}
+	pod, err := s.cluster.Kube.CoreV1().Pods(s.cluster.Topology.Namespace).Get(ctx, args[0], metav1.GetOptions{})
+	if err != nil {
+		return "", err
+	}
+	return s.cluster.Metrics(ctx, pod)
+}
+
+func startPrometheus(_ context.Context, s *session, args []string) (_ string, err error) {
 	if s.prometheus != nil {
 		return "", errors.New("a scenario can start only one Prometheus")
 	}
-	s.prometheus, err = monitoring.Start(s.ctx, s.lab, monitoring.Options{
-		Root:   s.opts.Root,
-		Values: s.script.MkAbs(args[0]),
-		Dir:    s.dir,
-	})
+	options := monitoring.Options{Root: s.opts.Root, Dir: s.dir}
+	for _, file := range args {
+		options.Values = append(options.Values, s.script.MkAbs(file))
+	}
+	s.prometheus, err = monitoring.Start(s.ctx, s.lab, options)
 	return "", err
 }
 

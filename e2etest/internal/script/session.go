@@ -275,7 +275,7 @@ func (s *session) stopBackground() error {
 		s.page.Close()
 	}
 	if s.prometheus != nil {
-		s.prometheus.Stop()
+		errs = append(errs, s.prometheus.Stop())
 	}
 	if s.watcher != nil {
 		errs = append(errs, s.stopWatcher(), s.checkSplitBrain(s.watcher))

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"regexp"
 	"strings"
@@ -30,7 +31,10 @@ func request(ctx context.Context, method, url, token, body string) (int, string,
 	if method == http.MethodPatch {
 		req.Header.Set("Content-Type", "application/merge-patch+json")
 	}
+	// Herald lets clients on 127.0.0.1 in without a token.
+	remote := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 	transport := &http.Transport{
+		DialContext:     remote.DialContext,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	} //nolint:gosec // self-signed certificate
 	defer transport.CloseIdleConnections()
@@ -184,11 +188,11 @@ subjects: [{kind: User, name: %[1]s}], roleRef: {apiGroup: rbac.authorization.k8
 	}
 }
 
-// TestSecureMetrics checks that with prometheus.secure, scraping the controller requires HTTPS and a token that is
-// authorized for /metrics.
+// TestSecureMetrics checks that by default, scraping the controller requires HTTPS and a token that is authorized for
+// /metrics.
 func TestSecureMetrics(t *testing.T) {
 	t.Parallel()
-	c := sharedCluster(t, "prometheus.secure=true", "prometheus.serviceAccount=prometheus")
+	c := sharedCluster(t, "prometheus.serviceAccount=prometheus")
 	for _, name := range []string{"prometheus", "other"} {
 		c.apply(
 			t,

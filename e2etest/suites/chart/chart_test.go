@@ -300,13 +300,13 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
-// With prometheus.secure, both components authorize scrapes through the API server.
+// By default, both components authorize scrapes through the API server.
 func TestSecureMetrics(t *testing.T) {
 	t.Parallel()
 	objs := render(
 		t,
 		"--set",
-		"prometheus.secure=true,prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom,"+
+		"prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom,"+
 			"prometheus.namespace=monitoring,"+
 			"tls.controllerMetricsTLSSecret=ctl,tls.speakerMetricsTLSSecret=spk",
 	)
@@ -319,7 +319,7 @@ func TestSecureMetrics(t *testing.T) {
 					return m.Name == v.Name && hasArg(pod, "--metrics-cert-path="+m.MountPath)
 				})
 		})
-		if !hasArg(pod, "--metrics-secure") || !mounted {
+		if hasArg(pod, "--metrics-secure=false") || !mounted {
 			t.Errorf("%s: arguments %v, volumes %+v", c.Name, c.Args, pod.Volumes)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
@@ -181,7 +182,7 @@ func TestServiceMonitors(t *testing.T) {
 	objs := render(
 		t,
 		"--set",
-		"prometheus.serviceMonitor.enabled=true,prometheus.secure=true,prometheus.serviceAccount=prom,"+
+		"prometheus.serviceMonitor.enabled=true,prometheus.serviceAccount=prom,"+
 			"prometheus.namespace=monitoring",
 	)
 	services := find[*corev1.Service](objs)
@@ -206,5 +207,24 @@ func TestServiceMonitors(t *testing.T) {
 	}
 	if !slices.Contains(names(t, objs), "Secret/rel-herald-metrics-reader") {
 		t.Error("there is no token for Prometheus")
+	}
+}
+
+// The scheme annotation matches what the components serve.
+func TestScrapeAnnotations(t *testing.T) {
+	t.Parallel()
+	for values, wantScheme := range map[string]string{
+		"prometheus.scrapeAnnotations=true":                         "https",
+		"prometheus.scrapeAnnotations=true,prometheus.secure=false": "",
+	} {
+		objs := render(t, "--set", values)
+		controller := one[*appsv1.Deployment](t, objs).Spec.Template
+		speaker := one[*appsv1.DaemonSet](t, objs).Spec.Template
+		for _, pod := range []corev1.PodTemplateSpec{controller, speaker} {
+			scheme := pod.Annotations["prometheus.io/scheme"]
+			if plain := hasArg(pod.Spec, "--metrics-secure=false"); scheme != wantScheme || plain != (scheme == "") {
+				t.Errorf("%s: scheme %q, want %q; arguments %v", values, scheme, wantScheme, pod.Spec.Containers[0].Args)
+			}
+		}
 	}
 }

@@ -172,7 +172,7 @@ func TestReusedValues(t *testing.T) {
 	}
 	set := strings.Join(gone, ",")
 	wantController, wantSpeaker := pods(t, render(t))
-	controller, speaker := pods(t, render(t, "--set", set+",prometheus.secure=false"))
+	controller, speaker := pods(t, render(t, "--set", set+",prometheus.secure=true"))
 	if diff := cmp.Diff(wantController, controller) + cmp.Diff(wantSpeaker, speaker); diff != "" {
 		t.Errorf("Pods (-with the new values +without):\n%s", diff)
 	}

@@ -36,12 +36,12 @@ func (s *soak) measureUsage(ctx context.Context) (usage, error) {
 	}
 	highest := usage{}
 	for _, pod := range pods.Items {
-		page, err := s.lab.Exec(ctx, "cp", "curl", "-fsS", pod.Status.PodIP+":9120/metrics")
+		page, err := s.cluster.Metrics(ctx, &pod)
 		if err != nil {
 			return nil, err
 		}
 		for metric := range tolerance {
-			_, rest, _ := strings.Cut(string(page), "\n"+metric+" ")
+			_, rest, _ := strings.Cut(page, "\n"+metric+" ")
 			var value int
 			if _, err := fmt.Sscanln(rest, &value); err != nil {
 				return nil, fmt.Errorf("read %s of Pod %s: %w", metric, pod.Name, err)

@@ -58,10 +58,18 @@ type Counts struct {
 	LastAnswered time.Time
 }
 
-// The names of the metrics that a speaker exports for its Monitor. heraldctl reads them.
-const (
-	MetricAnswered     = "herald_client_connections_answered_total"
-	MetricUnanswered   = "herald_client_connections_unanswered_total"
-	MetricLastAnswered = "herald_client_last_answered_timestamp_seconds"
-	MetricSkipped      = "herald_client_syns_skipped_total"
-)
+// Report is what a speaker tells heraldctl about the clients of one Service.
+type Report struct {
+	// Answered, Unanswered and LastAnswered are those of Counts.
+	Answered     uint64    `json:"answered"`
+	Unanswered   uint64    `json:"unanswered"`
+	LastAnswered time.Time `json:"lastAnswered,omitzero"`
+	// Skipped counts the SYNs, for any Service, that the speaker has not examined.
+	Skipped uint64 `json:"skipped"`
+}
+
+// ReportPath is where a speaker's metrics port serves a Report. It is followed by model.Service.ID in decimal.
+//
+// The ID takes the place of a token: it derives from the Service's random UID, so a client cannot know it without
+// access to the cluster. heraldctl thus never has to send credentials to a node.
+const ReportPath = "/clients/"

@@ -9,11 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/explain"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
@@ -109,19 +111,19 @@ func explainIP(cmd *cobra.Command, s *source, ip netip.Addr) error {
 
 func explainKey(cmd *cobra.Command, s *source, view *ctl.View, key model.ServiceKey) error {
 	var clients []explain.ClientReport
-	if s.from == "" { // a dump has no metrics
-		metrics, err := s.speakerMetrics(view.Cluster.Namespace)
+	if s.from == "" { // a dump has no speakers to ask
+		read, err := s.podProxy(view.Cluster.Namespace)
 		if err != nil {
 			return err
 		}
-		clients = explain.AskSpeakers(cmd.Context(), view, key, metrics)
+		clients = explain.AskSpeakers(cmd.Context(), view, key, read)
 	}
 	return explain.Service(cmd.OutOrStdout(), view, key, clients)
 }
 
-// speakerMetrics returns a function that reads the metrics of a Pod through the API server's proxy. That uses the Pod's
-// first port, which is the metrics port.
-func (s *source) speakerMetrics(namespace string) (explain.MetricsReader, error) {
+// podProxy returns a function that reads a Pod's pages through the API server's proxy, which does not pass the user's
+// credentials on. It uses the Pod's first port, which is the metrics port.
+func (s *source) podProxy(namespace string) (explain.PageReader, error) {
 	cfg, err := s.restConfig()
 	if err != nil {
 		return nil, err
@@ -133,8 +135,13 @@ func (s *source) speakerMetrics(namespace string) (explain.MetricsReader, error)
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, pod string) ([]byte, error) {
-		request := core.Get().Namespace(namespace).Resource("pods").Name(pod)
-		return request.SubResource("proxy").Suffix("metrics").Do(ctx).Raw()
+	return func(ctx context.Context, pod cluster.ComponentPod, path string) ([]byte, error) {
+		protocol := "https"
+		if pod.PlainHTTP {
+			protocol = "http"
+		}
+		name := utilnet.JoinSchemeNamePort(protocol, pod.Pod, "")
+		request := core.Get().Namespace(namespace).Resource("pods").Name(name)
+		return request.SubResource("proxy").Suffix(path).Do(ctx).Raw()
 	}, nil
 }

@@ -115,7 +115,7 @@ func threeNodes(t *testing.T) string {
 	return string(data)
 }
 
-// clientsSection matches the part of explain's output that comes from the speakers' metrics, which a dump lacks.
+// clientsSection matches the part of explain's output that comes from the speakers, which a dump lacks.
 var clientsSection = regexp.MustCompile(`\nClients\n(  .*\n)+`)
 
 // runGoldenCommand returns the output of a command line, and checks that dumps give the same output.

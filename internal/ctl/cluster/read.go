@@ -237,6 +237,7 @@ func (r *reader) addPod(p *corev1.Pod) {
 		Starting:       isStarting(p, component, args, c.Taken.Time),
 		Version:        ImageTag(container.Image),
 		NoHealthChecks: !args.Bool("health-checks", true),
+		PlainHTTP:      !args.Bool("metrics-secure", true),
 	})
 	if class, ok := args.Value("lb-class"); ok {
 		c.LBClass = class

@@ -87,6 +87,8 @@ type ComponentPod struct {
 	Version string `json:"version,omitempty"`
 	// NoHealthChecks means that it runs with --health-checks=false.
 	NoHealthChecks bool `json:"noHealthChecks,omitempty"`
+	// PlainHTTP means that it runs with --metrics-secure=false. A dump has no use for it.
+	PlainHTTP bool `json:"-"`
 }
 
 // KubeProxy is the part of kube-proxy's configuration that affects Herald.

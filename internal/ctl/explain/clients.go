@@ -3,13 +3,11 @@
 package explain
 
 import (
-	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
-	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
@@ -24,24 +22,21 @@ import (
 // maxSpeakersAsked bounds the requests for a Service that hundreds of nodes advertise.
 const maxSpeakersAsked = 32
 
-// MetricsReader returns the metrics of one of Herald's Pods, in the text format of Prometheus.
-type MetricsReader func(ctx context.Context, pod string) ([]byte, error)
+// PageReader returns a page from the metrics port of one of Herald's Pods.
+type PageReader func(ctx context.Context, pod cluster.ComponentPod, path string) ([]byte, error)
 
 // ClientReport counts the TCP connection attempts to a Service that one speaker has seen since it started. An attempt
 // counts as answered if the client did not retransmit its SYN.
 type ClientReport struct {
-	node                 model.NodeName
-	answered, unanswered int64
-	lastAnswered         time.Time
-	// skipped counts the SYNs, for any Service, that the speaker has not examined.
-	skipped int64
+	health.Report
+	node model.NodeName
 	// err says why the speaker could not be asked. The counts are not valid then.
 	err error
 }
 
 // AskSpeakers reads what the nodes that announce a Service have seen of its clients, so that [Service] can show it.
 // That is not in the API server, because it changes all the time.
-func AskSpeakers(ctx context.Context, v *ctl.View, key model.ServiceKey, read MetricsReader) []ClientReport {
+func AskSpeakers(ctx context.Context, v *ctl.View, key model.ServiceKey, read PageReader) []ClientReport {
 	svc, ok := v.Service(key)
 	if !ok || svc.NoHealthChecks || !ctl.HasTCPPort(svc) {
 		return nil
@@ -56,19 +51,17 @@ func AskSpeakers(ctx context.Context, v *ctl.View, key model.ServiceKey, read Me
 	ctx, cancel := context.WithTimeout(ctx, cluster.BestEffortTimeout)
 	defer cancel()
 	reports := make([]ClientReport, len(speakers))
-	labels := fmt.Sprintf("{service=%q}", key)
+	path := fmt.Sprint(health.ReportPath, svc.ID)
 	var requests sync.WaitGroup
 	for i, pod := range speakers {
 		requests.Go(func() {
-			metrics, err := read(ctx, pod.Pod)
-			reports[i] = ClientReport{
-				node:         model.NodeName(pod.Node),
-				answered:     sample(metrics, health.MetricAnswered+labels),
-				unanswered:   sample(metrics, health.MetricUnanswered+labels),
-				lastAnswered: time.Unix(sample(metrics, health.MetricLastAnswered+labels), 0),
-				skipped:      sample(metrics, health.MetricSkipped),
-				err:          err,
+			report := &reports[i]
+			report.node = model.NodeName(pod.Node)
+			page, err := read(ctx, pod, path)
+			if err == nil {
+				err = json.Unmarshal(page, &report.Report)
 			}
+			report.err = err
 		})
 	}
 	requests.Wait()
@@ -89,14 +82,6 @@ func announcingNodes(v *ctl.View, key model.ServiceKey) map[model.NodeName]bool 
 	return nodes
 }
 
-// sample returns the value of a series, which is the name of a metric with its labels, or 0 if there is none.
-func sample(metrics []byte, series string) int64 {
-	_, rest, _ := bytes.Cut(metrics, []byte("\n"+series+" "))
-	text, _, _ := bytes.Cut(rest, []byte("\n"))
-	value, _ := strconv.ParseFloat(string(text), 64)
-	return int64(value)
-}
-
 // clientLines describes the TCP connection attempts that the speakers have seen.
 func (e *explanation) clientLines() (lines []string) {
 	var total, latest ClientReport
@@ -108,25 +93,25 @@ func (e *explanation) clientLines() (lines []string) {
 			continue
 		}
 		asked = append(asked, r.node)
-		total.answered += r.answered
-		total.unanswered += r.unanswered
-		total.skipped += r.skipped
-		if r.answered > 0 && r.lastAnswered.After(latest.lastAnswered) {
+		total.Answered += r.Answered
+		total.Unanswered += r.Unanswered
+		total.Skipped += r.Skipped
+		if r.Answered > 0 && r.LastAnswered.After(latest.LastAnswered) {
 			latest = r
 		}
 	}
 	counts := fmt.Sprintf("%d attempts answered and %d unanswered on %s, since the speaker started",
-		total.answered, total.unanswered, render.Enumerate(asked, 5))
+		total.Answered, total.Unanswered, render.Enumerate(asked, 5))
 	switch {
-	case total.answered > 0:
-		age := max(0, e.view.Cluster.Taken.Sub(latest.lastAnswered))
+	case total.Answered > 0:
+		age := max(0, e.view.Cluster.Taken.Sub(latest.LastAnswered))
 		last := fmt.Sprintf("a connection attempt was last answered %s ago, through %s",
 			duration.HumanDuration(age), latest.node)
 		lines = append(lines, last, counts, "answered means that the SYN was not retransmitted: "+
 			"the connection was accepted or refused, or the client gave up")
-	case total.unanswered > 0:
+	case total.Unanswered > 0:
 		lines = append(lines, "client packets arrive, but get no answer", counts)
-	case len(asked) > 0 && total.skipped > 0:
+	case len(asked) > 0 && total.Skipped > 0:
 		lines = append(lines, counts)
 	case len(asked) > 0:
 		lines = append(lines,
@@ -139,13 +124,12 @@ func (e *explanation) clientLines() (lines []string) {
 			lines = append(lines, "clients outside loadBalancerSourceRanges are not counted")
 		}
 	}
-	if total.skipped > 0 {
+	if total.Skipped > 0 {
 		lines = append(lines, fmt.Sprintf(
-			"the counts are incomplete: %d SYNs for all Services arrived too fast to be examined", total.skipped))
+			"the counts are incomplete: %d SYNs for all Services arrived too fast to be examined", total.Skipped))
 	}
 	if total.err != nil {
-		lines = append(lines, fmt.Sprintf("unknown for %s: cannot read its speaker's metrics: %v",
-			total.node, total.err))
+		lines = append(lines, fmt.Sprintf("unknown for %s: cannot query its speaker: %v", total.node, total.err))
 	}
 	return lines
 }

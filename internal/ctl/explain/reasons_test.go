@@ -141,7 +141,8 @@ func singleNode(t *testing.T) *cluster.State {
 // client packets arrive, it must not blame the network.
 func checkDiagnosis(t *testing.T, v *ctl.View, info reason.Info, cause string) {
 	t.Helper()
-	clients := explain.AskSpeakers(t.Context(), v, ctltest.Key("shop/web"), func(context.Context, string) ([]byte, error) { return nil, nil })
+	noClients := func(context.Context, cluster.ComponentPod, string) ([]byte, error) { return []byte("{}"), nil }
+	clients := explain.AskSpeakers(t.Context(), v, ctltest.Key("shop/web"), noClients)
 	var out strings.Builder
 	if err := explain.Service(&out, v, ctltest.Key("shop/web"), clients); err != nil {
 		t.Fatal(err)

@@ -26,6 +26,7 @@ import (
 	"k8s.io/client-go/rest"
 	ctrlclient "sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
@@ -138,6 +139,9 @@ func (s *Server) Handle(r *http.Request) (any, error) {
 	t := parsePath(r.URL.Path)
 	if err := s.Errors[t.resource]; err != nil {
 		return nil, err
+	}
+	if strings.Contains(r.URL.Path, "/proxy"+health.ReportPath) {
+		return health.Report{}, nil // the speakers have seen no clients
 	}
 	if t.name == "" {
 		return s.list(t, r.URL.Query())
