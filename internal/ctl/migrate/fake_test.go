@@ -425,9 +425,6 @@ func heraldWorkloads(args []string) []string {
 		port = sideBySidePort
 	}
 	workloads := []string{fmt.Sprintf(heraldSpeaker, port), heraldController}
-	if slices.Contains(args, secureFlag) {
-		workloads[0] = strings.Replace(workloads[0], `"ports"`, `"args": ["--metrics-secure"], "ports"`, 1)
-	}
 	if slices.Contains(args, tolerateFlag) {
 		workloads = append(workloads, heraldOnTaintedNode)
 	}

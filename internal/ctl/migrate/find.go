@@ -40,8 +40,6 @@ type Found struct {
 	// LBClass and IgnoreExcludeLB are the flags of MetalLB's speakers that Herald must run with, too.
 	LBClass         string
 	IgnoreExcludeLB bool
-	// SecureMetrics is true if MetalLB's metrics require HTTPS and a token.
-	SecureMetrics bool
 	// UnsetLocalPref names the BGPAdvertisements whose LOCAL_PREF changes, because Herald has a different default.
 	UnsetLocalPref []string
 	// FRR is the DaemonSet of frr-k8s.
@@ -272,14 +270,10 @@ func workloadOf(o *object) Workload {
 	return w
 }
 
-// addSettings records the version, flags, metrics protection and BGP implementation of a controller or a speaker.
+// addSettings records the version, flags and BGP implementation of a controller or a speaker.
 func (f *Found) addSettings(o *object) {
 	f.BGP = "native"
-	isSecure := func(p corev1.ContainerPort) bool { return p.Name == "metricshttps" }
 	for _, c := range o.Spec.Template.Spec.Containers {
-		if slices.ContainsFunc(c.Ports, isSecure) { // in older versions, the container is a kube-rbac-proxy
-			f.SecureMetrics = true
-		}
 		if !strings.HasSuffix(c.Name, o.component()) { // Bitnami's chart calls it metallb-speaker
 			continue
 		}

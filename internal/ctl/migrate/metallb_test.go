@@ -161,27 +161,6 @@ func TestProblemsAreShownBeforeTheTakeoverOnlyIfTheyStopIt(t *testing.T) {
 	}
 }
 
-func TestPlanWarnsAboutOpenMetrics(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		port, helmArg string
-		want          bool
-	}{
-		{"metricshttps", "--set=prometheus.secure=false", true},
-		{"metricshttps", secureFlag, false},
-		{"monitoring", "--set=prometheus.secure=false", false},
-	} {
-		c := newFakeCluster(t, strings.Replace(nativeMetalLB, "env:", "ports: [{name: "+tt.port+"}], env:", 1))
-		options := Options{Saved: filepath.Join(t.TempDir(), "saved.yaml"), HelmArgs: []string{tt.helmArg}}
-		m := MetalLB{Cluster: c.cluster(), Options: options}
-		_, err := m.Plan(t.Context(), io.Discard)
-		c.must(err)
-		if got := strings.Contains(fmt.Sprint(c.warnings), "prometheus.secure"); got != tt.want {
-			t.Errorf("%+v: got warnings %q", tt, c.warnings)
-		}
-	}
-}
-
 func TestResumeRejectsConflictingValues(t *testing.T) {
 	t.Parallel()
 	// The fake chart never sets a class.

@@ -52,10 +52,6 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, r release, steps []Ste
 	if err != nil {
 		return err
 	}
-	if f.SecureMetrics && !bytes.Contains(manifest, []byte("--metrics-secure")) {
-		m.Warn("MetalLB's metrics require HTTPS and a token, but Herald's will be open to anyone who can reach " +
-			"the nodes. To keep them protected, set the prometheus.secure value to true")
-	}
 	problems := errors.Join(checkValues(f, objects), f.checkSupported())
 	if !f.passedPreflight() {
 		dryRun := m.Cluster
