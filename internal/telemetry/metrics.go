@@ -17,9 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/liveness"
 )
 
-// Metrics holds the metrics of one component. This file defines all of them; `go generate` lists them in
-// docs/reference/metrics.md. Names that begin with metallb_ are MetalLB's, for existing dashboards and alerts. Herald's
-// own begin with herald_.
+// Metrics holds the metrics of one component. `go generate` lists them in docs/reference/metrics.md. Names that begin
+// with metallb_ are MetalLB's, for existing dashboards and alerts. Herald's own begin with herald_.
 type Metrics struct {
 	Registry    *prometheus.Registry
 	Definitions []Definition
@@ -83,49 +82,8 @@ type Sources struct {
 // current state of the cluster; it may be nil.
 func NewControllerMetrics(stale func() bool) *Metrics {
 	m := newMetrics(stale)
-	type pool = ipam.Usage
-	addGroup(m, &group[pool]{
-		state:  m.Pools.Get,
-		labels: []string{"pool"},
-		values: func(p *pool) []string { return []string{p.Name} },
-		metrics: []metric[pool]{
-			{
-				name: "metallb_allocator_addresses_total", kind: gauge,
-				help:  "Pool size.",
-				value: func(p *pool) float64 { return float64(p.IPv4.Total) + float64(p.IPv6.Total) },
-			},
-			{
-				name: "metallb_allocator_ipv4_addresses_total", kind: gauge,
-				help:  "IPv4 pool size.",
-				value: func(p *pool) float64 { return float64(p.IPv4.Total) },
-			},
-			{
-				name: "metallb_allocator_ipv6_addresses_total", kind: gauge,
-				help:  "IPv6 pool size.",
-				value: func(p *pool) float64 { return float64(p.IPv6.Total) },
-			},
-			{
-				name: "metallb_allocator_addresses_in_use_total", kind: gauge,
-				help:  "Addresses in use.",
-				value: func(p *pool) float64 { return float64(p.IPv4.Assigned) + float64(p.IPv6.Assigned) },
-			},
-			{
-				name: "metallb_allocator_ipv4_addresses_in_use_total", kind: gauge,
-				help:  "IPv4 addresses in use.",
-				value: func(p *pool) float64 { return float64(p.IPv4.Assigned) },
-			},
-			{
-				name: "metallb_allocator_ipv6_addresses_in_use_total", kind: gauge,
-				help:  "IPv6 addresses in use.",
-				value: func(p *pool) float64 { return float64(p.IPv6.Assigned) },
-			},
-			{
-				name: "metallb_allocator_services_allocated_total", kind: gauge,
-				help:  "Services using the pool.",
-				value: func(p *pool) float64 { return float64(p.Services) },
-			},
-		},
-	})
+	addPools(m)
+	addPoolFamilies(m)
 	addGroup(m, &group[Unreachable]{
 		state:  m.Unreachable.Get,
 		labels: []string{"service", "reason"},

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http/httptest"
 	"net/netip"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -72,6 +73,31 @@ func TestDeletedPoolMetricsAreRemoved(t *testing.T) {
 		`metallb_allocator_ipv6_addresses_in_use_total{pool="b"} 1`,
 		`metallb_allocator_ipv6_addresses_total{pool="b"} 7`,
 		`metallb_allocator_services_allocated_total{pool="b"} 4`,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// Herald's pool metrics count reserved IPs, and MetalLB's keep their meaning.
+func TestPoolMetricsByFamily(t *testing.T) {
+	t.Parallel()
+	m := telemetry.NewControllerMetrics(nil)
+	m.Pools.Set([]ipam.Usage{
+		{Name: "dual", IPv4: ipam.Count{Total: 2, Assigned: 2}, IPv6: ipam.Count{Total: 65536, Reserved: 1}},
+		{Name: "held", IPv4: ipam.Count{Total: 4, Assigned: 1, Reserved: 3}},
+	})
+	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
+	got := regexp.MustCompile(`(?m)^(herald_pool_|metallb_allocator_addresses_in_use).*`).FindAllString(body, -1)
+	want := []string{
+		`herald_pool_addresses{family="IPv4",pool="dual"} 2`,
+		`herald_pool_addresses{family="IPv4",pool="held"} 4`,
+		`herald_pool_addresses{family="IPv6",pool="dual"} 65536`,
+		`herald_pool_used_addresses{family="IPv4",pool="dual"} 2`,
+		`herald_pool_used_addresses{family="IPv4",pool="held"} 4`,
+		`herald_pool_used_addresses{family="IPv6",pool="dual"} 1`,
+		`metallb_allocator_addresses_in_use_total{pool="dual"} 2`,
+		`metallb_allocator_addresses_in_use_total{pool="held"} 1`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

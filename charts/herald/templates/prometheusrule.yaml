@@ -179,12 +179,12 @@ spec:
         {{- if .enabled }}
         - alert: MetalLBAddressPoolExhausted
           expr: |-
-            max by (pool) (metallb_allocator_addresses_in_use_total{{ include "herald.excludePools" . }}) >= max by (pool) (metallb_allocator_addresses_total) > 0
-            or {{ printf $stillFiring "pool" "MetalLBAddressPoolExhausted" }}
+            max by (pool, family) (herald_pool_used_addresses{{ include "herald.excludePools" . }}) >= max by (pool, family) (herald_pool_addresses)
+            or {{ printf $stillFiring "pool, family" "MetalLBAddressPoolExhausted" }}
           for: 1m
           {{- include "herald.alertLabels" (list $ .) | nindent 10 }}
           annotations:
-            summary: '{{`Pool {{ $labels.pool }} has no free addresses`}}'
+            summary: '{{`Pool {{ $labels.pool }} has no free {{ $labels.family }} addresses`}}'
             description: 'New Services get an address from another pool, or stay pending. Add addresses to the pool.'
             runbook_url: '{{ $runbook }}#metallbaddresspoolexhausted'
         {{- end }}
@@ -195,12 +195,12 @@ spec:
         {{- range .thresholds }}
         - alert: MetalLBAddressPoolUsage{{ .percent }}Percent
           expr: |-
-            100 * max by (pool) (metallb_allocator_addresses_in_use_total{{ $exclude }}) / max by (pool) (metallb_allocator_addresses_total) > {{ .percent }}
-            or {{ printf $stillFiring "pool" (printf "MetalLBAddressPoolUsage%vPercent" .percent) }}
+            100 * max by (pool, family) (herald_pool_used_addresses{{ $exclude }}) / max by (pool, family) (herald_pool_addresses) > {{ .percent }}
+            or {{ printf $stillFiring "pool, family" (printf "MetalLBAddressPoolUsage%vPercent" .percent) }}
           for: 1m
           {{- include "herald.alertLabels" (list $ .) | nindent 10 }}
           annotations:
-            summary: 'Pool {{`{{ $labels.pool }}`}} is more than {{ .percent }}% full'
+            summary: 'Pool {{`{{ $labels.pool }}`}} is more than {{ .percent }}% full for {{`{{ $labels.family }}`}}'
             description: 'Add addresses to the pool before it is full.'
             runbook_url: '{{ $runbook }}#metallbaddresspoolusage'
         {{- end }}

@@ -193,57 +193,57 @@ tests:
             exp_annotations:
               summary: 'speaker-1 has no configuration'
               description: 'It is not announcing any IPs. Check its log: kubectl logs -n ns speaker-1'
-  - name: a full pool, one that fills up, and an empty one
+  - name: a dual-stack pool without free IPv4 addresses, and a pool that fills up
     interval: 1m
     input_series:
-      - series: 'metallb_allocator_addresses_in_use_total{pool="full",pod="controller-0"}'
+      - series: 'herald_pool_used_addresses{pool="full",family="IPv4",pod="controller-0"}'
         values: '8x10'
-      - series: 'metallb_allocator_addresses_total{pool="full",pod="controller-0"}'
+      - series: 'herald_pool_addresses{pool="full",family="IPv4",pod="controller-0"}'
         values: '8x10'
-      - series: 'metallb_allocator_addresses_in_use_total{pool="most",pod="controller-0"}'
+      - series: 'herald_pool_used_addresses{pool="most",family="IPv6",pod="controller-0"}'
         values: '18x10'
-      - series: 'metallb_allocator_addresses_total{pool="most",pod="controller-0"}'
+      - series: 'herald_pool_addresses{pool="most",family="IPv6",pod="controller-0"}'
         values: '20x10'
-      - series: 'metallb_allocator_addresses_in_use_total{pool="none",pod="controller-0"}'
-        values: '0x10'
-      - series: 'metallb_allocator_addresses_total{pool="none",pod="controller-0"}'
-        values: '0x10'
+      - series: 'herald_pool_used_addresses{pool="full",family="IPv6",pod="controller-0"}'
+        values: '8x10'
+      - series: 'herald_pool_addresses{pool="full",family="IPv6",pod="controller-0"}'
+        values: '65536x10'
     alert_rule_test:
       - eval_time: 2m
         alertname: MetalLBAddressPoolExhausted
         exp_alerts:
-          - exp_labels: {severity: critical, pool: full, namespace: ns}
+          - exp_labels: {severity: critical, pool: full, family: IPv4, namespace: ns}
             exp_annotations:
-              summary: 'Pool full has no free addresses'
+              summary: 'Pool full has no free IPv4 addresses'
               description: 'New Services get an address from another pool, or stay pending. Add addresses to the pool.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage75Percent
         exp_alerts:
-          - exp_labels: {severity: warning, pool: full, namespace: ns}
+          - exp_labels: {severity: warning, pool: full, family: IPv4, namespace: ns}
             exp_annotations:
-              summary: 'Pool full is more than 75% full'
+              summary: 'Pool full is more than 75% full for IPv4'
               description: 'Add addresses to the pool before it is full.'
-          - exp_labels: {severity: warning, pool: most, namespace: ns}
+          - exp_labels: {severity: warning, pool: most, family: IPv6, namespace: ns}
             exp_annotations:
-              summary: 'Pool most is more than 75% full'
+              summary: 'Pool most is more than 75% full for IPv6'
               description: 'Add addresses to the pool before it is full.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage85Percent
         exp_alerts:
-          - exp_labels: {severity: warning, pool: full, namespace: ns}
+          - exp_labels: {severity: warning, pool: full, family: IPv4, namespace: ns}
             exp_annotations:
-              summary: 'Pool full is more than 85% full'
+              summary: 'Pool full is more than 85% full for IPv4'
               description: 'Add addresses to the pool before it is full.'
-          - exp_labels: {severity: warning, pool: most, namespace: ns}
+          - exp_labels: {severity: warning, pool: most, family: IPv6, namespace: ns}
             exp_annotations:
-              summary: 'Pool most is more than 85% full'
+              summary: 'Pool most is more than 85% full for IPv6'
               description: 'Add addresses to the pool before it is full.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage95Percent
         exp_alerts:
-          - exp_labels: {severity: critical, pool: full, namespace: ns}
+          - exp_labels: {severity: critical, pool: full, family: IPv4, namespace: ns}
             exp_annotations:
-              summary: 'Pool full is more than 95% full'
+              summary: 'Pool full is more than 95% full for IPv4'
               description: 'Add addresses to the pool before it is full.'
   - name: a BGP session is down, another one up
     interval: 1m
