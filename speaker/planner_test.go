@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -76,4 +77,23 @@ func TestServiceWithoutIPCausesNoPlan(t *testing.T) {
 			t.Errorf("%s is not planned", name)
 		}
 	}
+}
+
+func TestUnusedPeersFollowTheAdvertisements(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1")
+		defer w.stopAll()
+		w.advertise(true, false)
+		w.startAll()
+		unused := &w.alive["n1"].speaker.planner.metrics.UnusedPeers
+		if got := unused.Get(); len(got) != 1 || got[0] != "tor" {
+			t.Errorf("without a BGPAdvertisement: unused peers %q, want tor", got)
+		}
+		w.advertise(true, true)
+		w.converge("a BGPAdvertisement is created")
+		if got := unused.Get(); len(got) > 0 {
+			t.Errorf("with a BGPAdvertisement: unused peers %q, want none", got)
+		}
+	})
 }

@@ -3,6 +3,7 @@
 package telemetry
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,8 @@ type Metrics struct {
 	Invalid Latest[Invalid]
 	// Announced lists the IPs that this node announces; set by the speaker.
 	Announced Latest[Announcement]
+	// UnusedPeers names the BGPPeers that no BGPAdvertisement uses; set by the speaker.
+	UnusedPeers Latest[string]
 }
 
 // Unreachable is a Service that has no LoadBalancer IP, that no node announces, or whose node is hung: its kernel
@@ -257,6 +260,14 @@ func addBGP(m *Metrics, state func() []bgp.SessionState) {
 				name: "metallb_bgp_session_up", kind: gauge,
 				help:  "1 if the session is established.",
 				value: func(s *session) float64 { return oneIf(s.State == bgp.Established) },
+			},
+			{
+				name: "herald_bgp_peer_unused_bool", kind: gauge,
+				help: "1 if no BGPAdvertisement uses the session's BGPPeer.",
+				value: func(s *session) float64 {
+					peer, _ := bgp.SplitName(s.Peer)
+					return oneIf(slices.Contains(m.UnusedPeers.Get(), peer))
+				},
 			},
 			{
 				name: "metallb_bgp_announced_prefixes_total", kind: gauge,

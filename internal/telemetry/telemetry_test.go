@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -234,5 +235,26 @@ func TestParseLevel(t *testing.T) {
 	}
 	if _, err := telemetry.ParseLevel("loud"); err == nil {
 		t.Error("ParseLevel(loud) did not fail")
+	}
+}
+
+func TestUnusedPeerMetric(t *testing.T) {
+	t.Parallel()
+	sessions := []bgp.SessionState{
+		{Peer: "former", Router: "192.0.2.1:179"},
+		{Peer: "former/192.0.2.2", Router: "192.0.2.2:179"}, // a default gateway
+		{Peer: "tor", Router: "192.0.2.3:179"},
+	}
+	m := telemetry.NewSpeakerMetrics(telemetry.Sources{BGP: func() []bgp.SessionState { return sessions }})
+	m.UnusedPeers.Set([]string{"former"})
+	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
+	got := regexp.MustCompile(`(?m)^herald_bgp_peer_unused_bool.*`).FindAllString(body, -1)
+	want := []string{
+		`herald_bgp_peer_unused_bool{peer="192.0.2.1:179",vrf=""} 1`,
+		`herald_bgp_peer_unused_bool{peer="192.0.2.2:179",vrf=""} 1`,
+		`herald_bgp_peer_unused_bool{peer="192.0.2.3:179",vrf=""} 0`,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

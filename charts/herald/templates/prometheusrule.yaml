@@ -211,6 +211,7 @@ spec:
           # A session that is waiting for its password Secret has never connected, and HeraldObjectInvalid covers it.
           expr: |-
             metallb_bgp_session_up == 0
+            unless herald_bgp_peer_unused_bool == 1
             unless (metallb_bgp_opens_sent == 0 and on () ALERTS{alertname="HeraldObjectInvalid",reason="UnusableSecret"})
           for: 1m
           {{- include "herald.alertLabels" (list $ $r.bgpSessionDown) | nindent 10 }}

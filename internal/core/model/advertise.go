@@ -184,3 +184,9 @@ type BFDProfile struct {
 	Passive          bool
 	MinimumTTL       uint8
 }
+
+// UsesPeer reports whether a BGPAdvertisement uses the BGPPeer with the given name.
+func (s *Snapshot) UsesPeer(name string) bool {
+	uses := func(ad BGPAdvertisement) bool { return ad.SelectsPeer(name) }
+	return slices.ContainsFunc(s.BGPAdvertisements, uses)
+}

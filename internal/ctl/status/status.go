@@ -369,7 +369,8 @@ func (s *Status) checkSessions(v *ctl.View) {
 		about := named(kindSession, session.Node+" to "+session.Peer)
 		if !session.Working() {
 			text := cmp.Or(session.Problem, "the session is "+render.OrDash(session.State))
-			if peer, _ := corebgp.SplitName(session.Peer); !usesPeer(v, peer) {
+			// The control-plane VIP needs no BGPPeer, and checkControlPlane reports its missing sessions.
+			if peer, _ := corebgp.SplitName(session.Peer); !v.Snapshot.UsesPeer(peer) {
 				s.warning(about, "", "%s. Nothing uses this BGPPeer: delete it, or use it in a BGPAdvertisement", text)
 				continue
 			}
@@ -383,13 +384,6 @@ func (s *Status) checkSessions(v *ctl.View) {
 			s.warning(about, "", "%s", session.LastError)
 		}
 	}
-}
-
-// usesPeer reports whether a BGPAdvertisement uses a BGPPeer. The control-plane VIP does not count: it needs no
-// BGPPeer, and checkControlPlane reports a problem if it has no session with one of its routers.
-func usesPeer(v *ctl.View, peer string) bool {
-	uses := func(ad model.BGPAdvertisement) bool { return ad.SelectsPeer(peer) }
-	return slices.ContainsFunc(v.Snapshot.BGPAdvertisements, uses)
 }
 
 // checkServices counts the Services, and says why for each one that clients cannot reach.

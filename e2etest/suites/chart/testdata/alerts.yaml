@@ -245,9 +245,15 @@ tests:
             exp_annotations:
               summary: 'Pool full is more than 95% full for IPv4'
               description: 'Add addresses to the pool before it is full.'
-  - name: a BGP session is down, another one up
+  - name: a BGP session is down, another one is up, and a third is down but unused
     interval: 1m
     input_series:
+      - series: 'metallb_bgp_session_up{pod="speaker-1",peer="192.0.2.250:179"}'
+        values: '0x10'
+      - series: 'herald_bgp_peer_unused_bool{pod="speaker-1",peer="192.0.2.250:179"}'
+        values: '1x10'
+      - series: 'herald_bgp_peer_unused_bool{pod="speaker-1",peer="192.0.2.254:179"}'
+        values: '0x10'
       - series: 'metallb_bgp_session_up{pod="speaker-1",peer="192.0.2.254:179"}'
         values: '0x10'
       - series: 'metallb_bgp_session_up{pod="speaker-2",peer="192.0.2.254:179"}'
@@ -260,6 +266,10 @@ tests:
             exp_annotations:
               summary: 'The BGP session between speaker-1 and 192.0.2.254:179 is down'
               description: 'For details, run: heraldctl bgp sessions'
+    promql_expr_test:
+      - eval_time: 2m
+        expr: sum(dashboard:stat{title="BGP sessions down"})
+        exp_samples: [{value: 1}]
   - name: the leader disappears for five minutes, during which the Service recovers
     interval: 1m
     input_series:
