@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
@@ -166,6 +167,31 @@ func TestReconcilePlansAndWrites(t *testing.T) {
 	}
 	if pools := c.metrics.Pools.Get(); len(pools) != 1 || pools[0].Name != "main" || pools[0].IPv4.Assigned != 1 {
 		t.Errorf("the metrics show the pools %+v, want one address of main in use", pools)
+	}
+}
+
+// A tenant's invalid IPReservation raises the alert, but does not mark Herald's configuration as stale.
+func TestInvalidReservationIsInTheMetrics(t *testing.T) {
+	t.Parallel()
+	reserve := func(name, pool string) *v1alpha1.IPReservation {
+		return &v1alpha1.IPReservation{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+			Spec:       v1alpha1.IPReservationSpec{Pool: pool, IPv4: new(int32(1))},
+		}
+	}
+	c := newController(&fakeCluster{objs: snapshot.Objects{
+		Pools:        []*v1beta1.IPAddressPool{pool("main")},
+		Reservations: []*v1alpha1.IPReservation{reserve("good", "main"), reserve("typo", "mian")},
+	}})
+	if _, err := reconcileOnce(t, c); err != nil {
+		t.Fatal(err)
+	}
+	want := []telemetry.Invalid{{Kind: "IPReservation", Name: "shop/typo", Reason: "UnknownReference"}}
+	if diff := cmp.Diff(want, c.metrics.Invalid.Get()); diff != "" {
+		t.Errorf("invalid objects (-want +got):\n%s", diff)
+	}
+	if c.metrics.Client.Rejected.Load() {
+		t.Error("the configuration counts as stale")
 	}
 }
 

@@ -150,7 +150,7 @@ spec:
           {{- include "herald.alertLabels" (list $ $r.objectInvalid) | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.kind }} {{ $labels.name }} is invalid: {{ $labels.reason }}`}}'
-            description: '{{`Check its Valid condition: kubectl get {{ $labels.kind }}.metallb.io {{ $labels.name }}`}} -n {{ .Release.Namespace }} -o yaml'
+            description: 'For the cause and the fix, run: heraldctl status'
             runbook_url: '{{ $runbook }}#heraldobjectinvalid'
         {{- end }}
         {{- if $r.staleConfig.enabled }}

@@ -20,6 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 	kubestatus "github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -138,7 +139,7 @@ func splitProblems(v *ctl.View, scope Scope) (failures, others []Finding) {
 // with an overwritten annotation. These never make a command fail.
 func tenantCanCause(v *ctl.View, f Finding) bool {
 	if f.Kind != kindService {
-		return false
+		return f.Kind == snapshot.KindReservation
 	}
 	namespace, name, _ := strings.Cut(f.Name, "/")
 	id := model.Part{Service: model.ServiceKey{Namespace: namespace, Name: name}, IP: f.Address}

@@ -311,7 +311,7 @@ func (s *Status) checkKubeProxy(v *ctl.View) {
 
 // checkObjects finds objects that are invalid, that have no effect, or that cannot be decoded.
 func (s *Status) checkObjects(v *ctl.View) {
-	for _, p := range v.Problems {
+	for _, p := range slices.Concat(v.Problems, snapshot.ReservationProblems(&v.IPAM)) {
 		if !p.Reason.Good() {
 			s.problem(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
 		} else if ctl.NeedsAttention(p.Reason) {
@@ -321,7 +321,7 @@ func (s *Status) checkObjects(v *ctl.View) {
 	checkDecodeErrors(s, "ConfigurationState", v.Cluster.ConfigurationStates)
 	checkDecodeErrors(s, "ServiceL2Status", v.Cluster.L2Statuses)
 	checkDecodeErrors(s, "BGPSession", v.Cluster.BGPSessions)
-	checkDecodeErrors(s, "IPReservation", v.Cluster.Reservations)
+	checkDecodeErrors(s, snapshot.KindReservation, v.Cluster.Reservations)
 }
 
 // checkDecodeErrors warns about objects whose spec or status could not be decoded.

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
@@ -168,5 +171,24 @@ status: {controlPlane: {addresses: [192.0.2.99], apiServer: Ready, problem: %q}}
 	const routerDown = "router 192.168.2.250: no route to 192.168.2.250"
 	if got := problemsWith(routerDown); len(got) != 1 || got[0].Text != routerDown {
 		t.Errorf("with a VIP that uses the router: problems %+v, want only %q", got, routerDown)
+	}
+}
+
+// An invalid IPReservation is a problem. Any tenant can create one, so it does not make an upgrade fail.
+func TestStatusReportsInvalidReservation(t *testing.T) {
+	t.Parallel()
+	c := ctltest.Healthy(t)
+	for name, pool := range map[string]string{"good": c.Pools[0].Name, "typo": "mian"} {
+		c.Reservations = append(c.Reservations, &v1alpha1.IPReservation{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+			Spec:       v1alpha1.IPReservationSpec{Pool: pool, IPv4: new(int32(1))},
+		})
+	}
+	problems := status.New(ctl.NewView(c)).Problems
+	if len(problems) != 1 || problems[0].About != "IPReservation shop/typo" || problems[0].Fix == "" {
+		t.Errorf("problems %v, want only IPReservation shop/typo, with a fix", problems)
+	}
+	if status.Unhealthy(c) {
+		t.Error("the reservation would make a command fail")
 	}
 }

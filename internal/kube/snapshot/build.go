@@ -41,6 +41,7 @@ const (
 	KindPeer             = "BGPPeer"
 	KindBFDProfile       = "BFDProfile"
 	KindCommunity        = "Community"
+	KindReservation      = "IPReservation"
 )
 
 // Problem is an error or a warning about one configuration object. It is a warning if Reason.Good is true.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/core/sorted"
@@ -35,8 +36,8 @@ func (v *validator) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
 }
 
 // reservations converts the IPReservations of all namespaces, oldest first. That is the order in which they get free
-// IPs; an older one cannot take an IP that a newer one holds. It reports no Problems: an IPReservation belongs to a
-// tenant, and only its own status says what is wrong with it.
+// IPs; an older one cannot take an IP that a newer one holds. It reports no Problems, because they depend on the plan:
+// see ReservationProblems.
 func reservations(objs []*v1alpha1.IPReservation) []model.Reservation {
 	var out []model.Reservation
 	for _, obj := range objs {
@@ -48,6 +49,17 @@ func reservations(objs []*v1alpha1.IPReservation) []model.Reservation {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	return out
+}
+
+// ReservationProblems returns a Problem for each invalid IPReservation of a plan, named NAMESPACE/NAME. They are
+// separate from those of Build, because a tenant's mistake must not mark Herald's configuration as invalid.
+func ReservationProblems(plan *ipam.Result) (problems []Problem) {
+	for i := range plan.Reservations {
+		if h := &plan.Reservations[i]; !h.Reason.Good() {
+			problems = append(problems, Problem{Kind: KindReservation, Name: h.Key.String(), Reason: h.Reason})
+		}
+	}
+	return problems
 }
 
 func reservation(obj *v1alpha1.IPReservation) model.Reservation {

@@ -168,7 +168,7 @@ tests:
           - exp_labels: {severity: warning, kind: IPAddressPool, name: main, reason: PoolOverlap, namespace: ns}
             exp_annotations:
               summary: 'IPAddressPool main is invalid: PoolOverlap'
-              description: 'Check its Valid condition: kubectl get IPAddressPool.metallb.io main -n ns -o yaml'
+              description: 'For the cause and the fix, run: heraldctl status'
   - name: a speaker with an old configuration, and one with none
     interval: 1m
     input_series:
