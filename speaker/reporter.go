@@ -68,6 +68,7 @@ type reportReconciler struct {
 	opts    Options
 	notify  signals
 	planned *atomic.Pointer[planned]
+	saver   *saveReconciler
 	engine  *failover.Engine
 	gate    *gate
 	drivers drivers
@@ -140,6 +141,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	if ip := r.opts.bind().Addr(); isLost(ip, n.Interfaces) {
 		n.State.LostIP = ip.String()
 	}
+	n.State.SaveError = r.saver.lastFailure()
 	n.State.Port = int32(r.opts.GossipBindPort)
 	n.State.ControlPlane = status.ControlPlane(r.drivers.controlPlane.Load())
 	ok := r.engine.Query(func(m *election.Machine) {

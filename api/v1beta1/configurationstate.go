@@ -127,6 +127,10 @@ type ConfigurationStateStatus struct {
 	// +optional
 	LostIP string `json:"lostIP,omitempty"`
 
+	// saveError is why this speaker cannot save its plan, which it needs to restart without the API server.
+	// +optional
+	SaveError string `json:"saveError,omitempty"`
+
 	// bgpStatusLimit is the configured maximum number of ServiceBGPStatus objects in the cluster (the
 	// speaker.bgpStatusLimit chart value). It is set only while the speaker has stopped writing those objects, because
 	// the number of nodes times the number of BGP Services has exceeded the limit.

@@ -164,6 +164,11 @@ prometheus:
       enabled: true
       labels:
         severity: warning
+    # -- A speaker cannot save its plan.
+    planNotSaved:
+      enabled: true
+      labels:
+        severity: warning
     # -- Failovers exceed `perHour` and three times the previous day's rate.
     frequentFailovers:
       enabled: true

@@ -41,6 +41,8 @@ type Metrics struct {
 	Announced Latest[Announcement]
 	// UnusedPeers names the BGPPeers that no BGPAdvertisement uses; set by the speaker.
 	UnusedPeers Latest[string]
+	// SaveFailing reports whether the last attempt to save the plan has failed; set by the speaker.
+	SaveFailing atomic.Bool
 }
 
 // Unreachable is a Service that has no LoadBalancer IP, that no node announces, or whose node is hung: its kernel
@@ -141,6 +143,11 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 		name: "herald_l2_longest_step_seconds", kind: gauge,
 		help:  "Longest failover loop iteration. Above 0.2s, backups answer for this node.",
 		value: (*time.Duration).Seconds,
+	})
+	addScalar(m, func() []bool { return []bool{m.SaveFailing.Load()} }, metric[bool]{
+		name: "herald_plan_save_failing_bool", kind: gauge,
+		help:  "1 if the speaker cannot save its plan for a restart without the API server.",
+		value: func(failing *bool) float64 { return oneIf(*failing) },
 	})
 	addClients(m, from.Clients, from.SkippedSYNs)
 	addL2(m, from.L2)

@@ -129,6 +129,16 @@ spec:
             description: 'No other node can take over its VIPs, or several nodes answer for them. Check whether the other speakers are running, and whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP).'
             runbook_url: '{{ $runbook }}#heraldspeakerisolated'
         {{- end }}
+        {{- if ($r.planNotSaved).enabled }}
+        - alert: HeraldPlanNotSaved
+          expr: herald_plan_save_failing_bool == 1
+          for: 5m
+          {{- include "herald.alertLabels" (list $ $r.planNotSaved) | nindent 10 }}
+          annotations:
+            summary: '{{`{{ $labels.pod }} cannot save its plan`}}'
+            description: 'It needs the plan to restart while the API server is down. For the cause, run: heraldctl status'
+            runbook_url: '{{ $runbook }}#heraldplannotsaved'
+        {{- end }}
         {{- if $r.frequentFailovers.enabled }}
         - alert: HeraldFrequentFailovers
           # The hour before is not compared with itself.

@@ -154,6 +154,16 @@ func (s *Status) checkFastFailover(v *ctl.View, nodes []model.NodeName) {
 	}
 }
 
+// checkSavedPlans finds the speakers that cannot save their plans.
+func (s *Status) checkSavedPlans(v *ctl.View) {
+	for _, node := range currentSpeakers(v) {
+		if why := v.SpeakerState(string(node)).SaveError; why != "" {
+			s.problem(onNode(kindSpeaker, string(node)), "", "it cannot save its plan, which it needs to restart "+
+				"without the API server: check that the kubelet's disk is writable and has space (%s)", why)
+		}
+	}
+}
+
 // checkHealth finds the nodes that fail a health check.
 func (s *Status) checkHealth(v *ctl.View) {
 	for _, node := range slices.Sorted(maps.Keys(v.Faults)) {

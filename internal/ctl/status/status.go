@@ -170,6 +170,7 @@ func New(v *ctl.View) Status {
 	}
 	s.checkComponents(v)
 	s.checkHealth(v)
+	s.checkSavedPlans(v)
 	s.checkFirewalls(v)
 	s.checkKernels(v)
 	s.checkDrainedNodes(v)

@@ -192,3 +192,17 @@ func TestStatusReportsInvalidReservation(t *testing.T) {
 		t.Error("the reservation would make a command fail")
 	}
 }
+
+func TestStatusReportsFailingSave(t *testing.T) {
+	t.Parallel()
+	c := ctltest.Read(t, ctltest.ThreeNodes(t)+`---
+{apiVersion: metallb.io/v1beta1, kind: ConfigurationState,
+ metadata: {name: speaker-node1, namespace: metallb-system,
+            labels: {metallb.io/component-type: speaker, metallb.io/node-name: node1}},
+ status: {saveError: "write /state/plan.new: no space left on device"}}
+`)
+	problems := status.New(ctl.NewView(c)).Problems
+	if len(problems) != 1 || problems[0].About != "speaker on node1" || !strings.Contains(problems[0].Text, "no space") {
+		t.Errorf("problems %v, want only the failing save on node1", problems)
+	}
+}

@@ -535,6 +535,10 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              saveError:
+                description: saveError is why this speaker cannot save its plan, which
+                  it needs to restart without the API server.
+                type: string
               secondarySubnets:
                 description: |-
                   secondarySubnets lists the subnets whose interface has no default route. Without policy routing, replies from a

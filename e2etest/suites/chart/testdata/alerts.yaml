@@ -156,6 +156,21 @@ tests:
     alert_rule_test:
       - eval_time: 25h
         alertname: HeraldFrequentFailovers
+  - name: a speaker cannot save its plan, and another one recovers
+    interval: 1m
+    input_series:
+      - series: 'herald_plan_save_failing_bool{pod="speaker-1"}'
+        values: '1x10'
+      - series: 'herald_plan_save_failing_bool{pod="speaker-2"}'
+        values: '1 1 0x8'
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: HeraldPlanNotSaved
+        exp_alerts:
+          - exp_labels: {severity: warning, pod: speaker-1}
+            exp_annotations:
+              summary: 'speaker-1 cannot save its plan'
+              description: 'It needs the plan to restart while the API server is down. For the cause, run: heraldctl status'
   - name: an invalid pool
     interval: 1m
     input_series:
