@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package speaker
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+	"weak"
+
+	"k8s.io/utils/ptr"
+	ctrl "sigs.k8s.io/controller-runtime"
+
+	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/telemetry"
+)
+
+const (
+	saveInterval = 5 * time.Second // minimum time between two writes
+	// saveRest is the pause after a write, as a multiple of its duration. It limits saving to 5% of a slow CPU.
+	saveRest = 19
+	// touchInterval is how often the modification time of an unchanged file is updated. That time is when the content
+	// was last known to be current.
+	touchInterval = time.Minute
+	// tempSuffix is appended to the name of the file while it is written.
+	tempSuffix = ".new"
+)
+
+// saveReconciler keeps the file up to date with the newest plan.
+type saveReconciler struct {
+	path    string
+	planned *atomic.Pointer[planned]
+	// trigger is notified after each plan.
+	trigger latest.Signal
+	// saved is the plan that was last written. The pointer is weak, so that an outdated plan can be garbage collected.
+	saved   weak.Pointer[planned]
+	encoder encoder
+	// failure is why the last write has failed; empty or nil if it has not. report is notified when it changes.
+	failure atomic.Pointer[string]
+	report  latest.Signal
+	metrics *telemetry.Metrics
+	log     *slog.Logger
+}
+
+// SetupWithManager registers the reconciler. It watches no Kubernetes object.
+func (r *saveReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("save").
+		WithOptions(kube.Pace{Interval: saveInterval, Rest: saveRest, MaxRest: touchInterval}.Options()).
+		WatchesRawSource(kube.Notifications(r.trigger, 0)).
+		Complete(r)
+}
+
+// Reconcile implements reconcile.Reconciler. It writes the file if the plan has changed, and touches it otherwise.
+func (r *saveReconciler) Reconcile(context.Context, ctrl.Request) (ctrl.Result, error) {
+	again := ctrl.Result{RequeueAfter: touchInterval}
+	p := r.planned.Load()
+	if p == nil || !p.input.Saved.IsZero() {
+		return again, nil
+	}
+	now := time.Now()
+	if weak.Make(p) == r.saved && os.Chtimes(r.path, now, now) == nil {
+		return again, nil
+	}
+	if err := r.write(p.input, now); err != nil {
+		err = r.removeOutdated(err)
+		r.setFailure(err.Error())
+		return ctrl.Result{}, fmt.Errorf("save the plan: %w", err)
+	}
+	if r.setFailure("") {
+		r.log.Info("the plan is saved again")
+	}
+	r.saved = weak.Make(p)
+	return again, nil
+}
+
+// removeOutdated removes the file after a failed write, so that a restarted speaker does not announce deleted Services.
+// It returns the error of the write, and that of the removal if the file remains.
+func (r *saveReconciler) removeOutdated(writeErr error) error {
+	r.saved = weak.Pointer[planned]{}
+	_ = os.Remove(r.path + tempSuffix) // it only takes up space
+	removeErr := os.Remove(r.path)
+	if _, err := os.Stat(r.path); err != nil { // a read-only file system also refuses to remove a missing file
+		return writeErr
+	}
+	return fmt.Errorf("%w; an outdated plan remains: %w", writeErr, removeErr)
+}
+
+// lastFailure returns why the plan cannot be saved, or "" if it can. It is safe for concurrent use.
+func (r *saveReconciler) lastFailure() string { return ptr.Deref(r.failure.Load(), "") }
+
+// setFailure records why the plan cannot be saved, or "" if it can. It reports whether that is news.
+func (r *saveReconciler) setFailure(why string) bool {
+	if ptr.Deref(r.failure.Swap(&why), "") == why {
+		return false
+	}
+	r.metrics.SaveFailing.Store(why != "")
+	r.report.Notify()
+	return true
+}
+
+// write atomically replaces the file, and sets its modification time to now.
+func (r *saveReconciler) write(input planInput, now time.Time) error {
+	data, err := r.encoder.encode(input)
+	if err != nil {
+		return err
+	}
+	temp := r.path + tempSuffix
+	if err := os.WriteFile(temp, data, 0o600); err != nil {
+		return err
+	}
+	if err := os.Chtimes(temp, now, now); err != nil {
+		return err
+	}
+	return os.Rename(temp, r.path)
+}
