@@ -33,6 +33,12 @@ kind: Service
 metadata: {name: typo, namespace: shop, annotations: {metallb.io/address-pool: missing}}
 spec: {type: LoadBalancer, clusterIP: 10.96.0.2, clusterIPs: [10.96.0.2], ports: [{port: 80}]}
 `
+	const reservation = `---
+apiVersion: heraldlb.io/v1alpha1
+kind: IPReservation
+metadata: {name: typo, namespace: shop}
+spec: {pool: missing, ipv4: 1}
+`
 	silent := ctltest.ThreeNodes(t) + "---\n" + ctltest.ReadSection(t, "../cli/testdata/healthy.txtar", "cluster") + report("node2", "")
 	working := silent + report("node1", "") + report("node3", "")
 	blocked := silent + report("node1", "node3") + report("node3", "node1")
@@ -52,6 +58,7 @@ spec: {type: LoadBalancer, clusterIP: 10.96.0.2, clusterIPs: [10.96.0.2], ports:
 		{"no eligible node", working, excluded, "shop/web", status.ErrUnhealthy},
 		{"never announced", working, strings.Replace(excluded, "IPEstablished", "NeverAnnounced", 1), "shop/web", nil},
 		{"pending Service", working, working + pending, "shop/typo", nil},
+		{"invalid IPReservation", working, working + reservation, "IPReservation shop/typo", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
