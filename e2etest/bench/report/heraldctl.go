@@ -44,6 +44,7 @@ func Commands(mode Mode) []Command {
 		{Line: "status"},
 		{Line: "addresses"},
 		{Line: "explain SERVICE"},
+		{Line: "diff -f FILE"},
 		{Line: "ui", Server: true},
 		{Line: "dump", LiveOnly: true},
 		{Line: "drain NODE --dry-run", LiveOnly: true},
