@@ -43,8 +43,8 @@ func (s *speaker) watchOutages(ctx context.Context) error {
 	return nil
 }
 
-// catchUp waits until the cache shows what Kubernetes has done about this node's absence. That takes requests to the API
-// server, so it is skipped if all BGP sessions have outlasted the outage: then it was the API server that was gone.
+// catchUp waits until the cache shows what Kubernetes has done about this node's absence. That takes API requests,
+// so it is skipped if all BGP sessions have outlasted the outage: then it was the API server that was gone.
 func (s *speaker) catchUp(ctx context.Context, outageStart time.Time) error {
 	wasLost := func(session bgp.SessionState) bool {
 		return session.State != bgp.Established || session.Since.After(outageStart)

@@ -178,8 +178,8 @@ type BGPPeerSpec struct {
 	BFDProfile string `json:"bfdProfile,omitempty"`
 
 	// enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). If unset,
-	// graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a holdTime
-	// from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
+	// graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a
+	// holdTime from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
 	// +optional
 	EnableGracefulRestart *bool `json:"enableGracefulRestart,omitempty"`
 

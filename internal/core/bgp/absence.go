@@ -12,7 +12,7 @@ const (
 	WithholdLimit = 10 * time.Second
 )
 
-// Absence detects that a node has returned after it was cut off from a router for long. Its plan is then from before the
+// Absence detects that a node has returned after a long time without a router. Its plan is then from before the
 // outage, during which Kubernetes has marked its Pods not ready. If it advertised that plan, a route would come, go as
 // soon as the node has caught up, and come again when the Pods are ready. Each change breaks connections.
 //

@@ -12,6 +12,24 @@ import (
 
 func isUpdate(m bgp.Message) bool { return m.Type() == bgp.TypeUpdate }
 
+// firstUpdate runs a Machine from begin until it sends an UPDATE, and returns how long that took. The plan is outdated
+// until current.
+func firstUpdate(t *testing.T, m *bgp.Machine, absence *bgp.Absence, current time.Duration) time.Duration {
+	t.Helper()
+	var elapsed time.Duration
+	for {
+		m.Withhold(absence.WithholdUntil(elapsed < current))
+		m.Tick(begin.Add(elapsed))
+		if slices.ContainsFunc(m.Ready().Send, isUpdate) {
+			return elapsed
+		}
+		if !m.Next().After(begin.Add(elapsed)) {
+			t.Fatalf("after %v, the routes are withheld without a deadline", elapsed)
+		}
+		elapsed = min(m.Next().Sub(begin), current)
+	}
+}
+
 // A node that returns withholds its routes only if it was gone for long, and only while its plan is outdated.
 func TestReturningNode(t *testing.T) {
 	t.Parallel()
@@ -45,19 +63,7 @@ func TestReturningNode(t *testing.T) {
 				absence.Heard(begin)
 				m.Receive(msg, begin)
 			}
-			var elapsed time.Duration
-			for {
-				m.Withhold(absence.WithholdUntil(elapsed < tt.current))
-				m.Tick(begin.Add(elapsed))
-				if slices.ContainsFunc(m.Ready().Send, isUpdate) {
-					break
-				}
-				if !m.Next().After(begin.Add(elapsed)) {
-					t.Fatalf("after %v, the routes are withheld without a deadline", elapsed)
-				}
-				elapsed = min(m.Next().Sub(begin), tt.current)
-			}
-			if elapsed != tt.want {
+			if elapsed := firstUpdate(t, m, &absence, tt.current); elapsed != tt.want {
 				t.Errorf("the routes were sent after %v, want %v", elapsed, tt.want)
 			}
 		})

@@ -156,8 +156,8 @@ func (m *Machine) RestartTime() time.Duration {
 // changes are sent.
 func (m *Machine) Set(routes []Route) { m.table.set(routes) }
 
-// Withhold delays the initial routes and End-of-RIB until a time. The zero time ends the delay. It has no effect once they
-// have been sent.
+// Withhold delays the initial routes and End-of-RIB until a time. The zero time ends the delay. It has no effect once
+// they have been sent.
 func (m *Machine) Withhold(until time.Time) { m.withheldUntil = until }
 
 // SetLocal updates the addresses of the connection's interface and of the Node. Routes whose next hop changes are sent

@@ -155,8 +155,8 @@ spec:
               enableGracefulRestart:
                 description: |-
                   enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). If unset,
-                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a holdTime
-                  from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
+                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a
+                  holdTime from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
                 type: boolean
               fromNode:
                 description: |-
@@ -812,8 +812,8 @@ spec:
               enableGracefulRestart:
                 description: |-
                   enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). If unset,
-                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a holdTime
-                  from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
+                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a
+                  holdTime from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
                 type: boolean
               fromNode:
                 description: |-
