@@ -44,15 +44,14 @@ var errRebooted = errors.New("the node has rebooted since it was saved")
 const maxBootTime = 5 * time.Minute
 
 // isFirstSinceBoot reports whether this is the first speaker since the node booted. It checks the boot that is recorded
-// in the saved plan. A new Pod has no saved plan, so it falls back to the uptime.
+// in the saved plan. A new Pod has no saved plan, and a power loss can damage it, so it falls back to the uptime.
 func isFirstSinceBoot(savedPlan string, node model.NodeName, uptime time.Duration) bool {
 	f, err := os.Open(savedPlan)
-	if err != nil {
-		return uptime < maxBootTime
+	if err == nil {
+		defer func() { _ = f.Close() }()
+		_, err = decodeInput(f, node, currentBoot())
 	}
-	defer func() { _ = f.Close() }()
-	_, err = decodeInput(f, node, currentBoot())
-	return errors.Is(err, errRebooted)
+	return errors.Is(err, errRebooted) || (err != nil && uptime < maxBootTime)
 }
 
 // kernelUptime returns how long ago the kernel has started.
