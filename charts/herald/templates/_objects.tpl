@@ -21,16 +21,15 @@ of a shorthand is a pool, to which the controller adds an L2Advertisement of the
 {{- $_ := set $set $value (get $.Values $value) }}
 {{- end }}
 {{- end }}
-{{- if not (kindIs "invalid" .Values.addresses) }}
-{{- $_ := set $set "addresses" list }}
-{{- /* addresses is a list, or a string with commas. */}}
+{{- /* addresses is a list, or a string with commas. An empty string, as from an unset variable, counts as omitted. */}}
 {{- $ranges := list }}
 {{- range join "," .Values.addresses | splitList "," }}
 {{- $ranges = append $ranges (include "herald.trimRange" .) }}
 {{- end }}
-{{- with compact $ranges }}
-{{- $_ := set $set "addresses" (list (dict "name" "default" "spec" (dict "addresses" .))) }}
-{{- end }}
+{{- if compact $ranges }}
+{{- $_ := set $set "addresses" (list (dict "name" "default" "spec" (dict "addresses" (compact $ranges)))) }}
+{{- else if kindIs "slice" .Values.addresses }}
+{{- $_ := set $set "addresses" list }}
 {{- end }}
 {{- if kindIs "bool" .Values.dhcp }}
 {{- $_ := set $set "dhcp" (ternary (list (dict "name" "dhcp" "spec" (dict "dhcp" dict))) list .Values.dhcp) }}

@@ -65,6 +65,17 @@ func TestWhiteSpaceAroundRangesIsIgnored(t *testing.T) {
 	}
 }
 
+// An empty shell variable in --set addresses=$RANGE must not delete the pool.
+func TestOnlyEmptyListDeletesShorthandPool(t *testing.T) {
+	t.Parallel()
+	for addresses, deletes := range map[string]bool{`[]`: true, `null`: false, `""`: false, `" , "`: false} {
+		flag := objectsFlag(t, "dhcp: true\naddresses: "+addresses)
+		if got := strings.Contains(flag, `"addresses": []`); got != deletes {
+			t.Errorf("addresses: %s deletes the pool: got %t, want %t", addresses, got, deletes)
+		}
+	}
+}
+
 // The chart accepts the longest argument with which Linux starts a program, and no more.
 func TestObjectsFitInOneArgument(t *testing.T) {
 	t.Parallel()
