@@ -24,6 +24,13 @@ func (a Args) Value(name string) (value string, found bool) {
 	return value, true
 }
 
+// Int returns the value of an integer flag, or 0 if the flag is absent or its value is invalid.
+func (a Args) Int(name string) int {
+	text, _ := a.Value(name)
+	value, _ := strconv.Atoi(text)
+	return value
+}
+
 // Bool returns the value of a boolean flag that is written as --name or as --name=value. It returns fallback if the
 // flag is absent or its value is invalid.
 func (a Args) Bool(name string, fallback bool) bool {

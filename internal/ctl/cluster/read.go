@@ -238,6 +238,7 @@ func (r *reader) addPod(p *corev1.Pod) {
 		Version:        ImageTag(container.Image),
 		NoHealthChecks: !args.Bool("health-checks", true),
 		PlainHTTP:      !args.Bool("metrics-secure", true),
+		L2RateLimit:    args.Int("l2-rate-limit"),
 	})
 	if class, ok := args.Value("lb-class"); ok {
 		c.LBClass = class

@@ -89,6 +89,8 @@ type ComponentPod struct {
 	NoHealthChecks bool `json:"noHealthChecks,omitempty"`
 	// PlainHTTP means that it runs with --metrics-secure=false. A dump has no use for it.
 	PlainHTTP bool `json:"-"`
+	// L2RateLimit is its --l2-rate-limit, or 0. A dump has no use for it.
+	L2RateLimit int `json:"-"`
 }
 
 // KubeProxy is the part of kube-proxy's configuration that affects Herald.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corel2 "github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -14,7 +15,7 @@ import (
 const (
 	// batchInterval is the shortest time between the starts of two batches.
 	batchInterval = time.Second
-	// maxQuietVIPs is about how many VIPs a node can own before their periodic refreshes alone exceed that rate. A node
+	// maxQuietVIPs is about how many VIPs a node can own before their refreshes leave no room for other packets. A node
 	// that takes over more than that needs a port with a higher limit anyway, and gets them in about busyNodeBatches.
 	maxQuietVIPs    = 100
 	busyNodeBatches = 25
@@ -47,7 +48,7 @@ func nextBatch(pending []Move, totals map[string]int) (batch, rest []Move) {
 			return batch, append(rest, pending[i:]...)
 		}
 		services := m.services()
-		if taken[m.To] < movesPerBatch(totals[m.To]) && !slices.ContainsFunc(services, isSeen) {
+		if taken[m.To] < movesPerBatch(totals[m.To], m.RateLimit) && !slices.ContainsFunc(services, isSeen) {
 			batch = append(batch, m)
 			taken[m.To]++
 		} else {
@@ -60,10 +61,14 @@ func nextBatch(pending []Move, totals map[string]int) (batch, rest []Move) {
 	return batch, rest
 }
 
-// movesPerBatch returns how many VIP groups a node takes over together, if it takes over total in all.
-func movesPerBatch(total int) int {
-	if total <= maxQuietVIPs {
+// movesPerBatch returns how many VIP groups a node takes over together, if it takes over total in all. A speaker
+// with a rate limit delays the announcements that exceed it, and meanwhile clients keep sending to the previous owner.
+func movesPerBatch(total, rateLimit int) int {
+	switch {
+	case total <= maxQuietVIPs:
 		return 1
+	case rateLimit > 0:
+		return max(1, min(total/busyNodeBatches, rateLimit/corel2.MinLimit))
 	}
 	return total / busyNodeBatches
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	corel2 "github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/l2"
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
@@ -154,6 +155,53 @@ func peakARPRate(takeovers []takeover) (peak int) {
 	}
 	runUntil(takeovers[len(takeovers)-1].at.Add(10 * time.Second))
 	return peak
+}
+
+// skewedCluster has 450 Services, whose VIPs are all on node1.
+func skewedCluster() string {
+	objects := `
+---
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main, namespace: metallb-system},
+  spec: {addresses: [10.1.0.0/16]}}
+---
+{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: all, namespace: metallb-system}, spec: {}}`
+	for i := range 450 {
+		objects += fmt.Sprintf(`
+---
+{apiVersion: v1, kind: Service, metadata: {name: s%[1]d, namespace: shop},
+  spec: {type: LoadBalancer, clusterIP: 10.96.%[2]s, ports: [{port: 80}]},
+  status: {loadBalancer: {ingress: [{ip: 10.1.%[2]s}]}}}
+---
+{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
+  metadata: {name: s%[1]d, namespace: shop, labels: {kubernetes.io/service-name: s%[1]d}},
+  addressType: IPv4, endpoints: [{addresses: [10.244.0.1], nodeName: node1}]}
+---
+{apiVersion: metallb.io/v1beta1, kind: ServiceL2Status, metadata: {name: s%[1]d, namespace: metallb-system},
+  status: {node: node1, serviceName: s%[1]d, serviceNamespace: shop}}`, i, fmt.Sprintf("%d.%d", i/100, 1+i%100))
+	}
+	return objects
+}
+
+func TestBalanceObeysRateLimit(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[int]int{15: 1, 45: 3} {
+		nodes := strings.ReplaceAll(ctltest.ThreeNodes(t), "speaker, args: []",
+			fmt.Sprintf("speaker, args: [--l2-rate-limit=%d]", limit))
+		moves := l2.Balance(ctl.NewView(ctltest.Read(t, nodes+skewedCluster())))
+		synctest.Test(t, func(t *testing.T) {
+			var f fleet
+			start := time.Now()
+			if moved, err := f.apply(t, moves); moved != 300 || err != nil {
+				t.Fatalf("limit %d: %d of 300 moves have completed, with error %v", limit, moved, err)
+			}
+			firstBatch := slices.DeleteFunc(f.takeovers, func(t takeover) bool {
+				return t.node != "node2" || t.at.After(start)
+			})
+			if len(firstBatch) != want {
+				t.Errorf("limit %d: a node takes over %d VIPs together, want %d", limit, len(firstBatch), want)
+			}
+		})
+	}
 }
 
 func TestMovesOfOneService(t *testing.T) {

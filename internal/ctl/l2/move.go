@@ -26,6 +26,8 @@ type Move struct {
 	// With has one Service from each other namespace that shares the VIPs. Speakers move shared VIPs only if every
 	// namespace requests it.
 	With []model.ServiceKey `json:"with,omitempty"`
+	// RateLimit is the --l2-rate-limit of the target's speaker, or 0. Only Balance sets it.
+	RateLimit int `json:"-"`
 }
 
 // part identifies the IPs that move: m.IP or, if that is zero, all of the Service's.
@@ -159,11 +161,16 @@ func Balance(v *ctl.View) []Move {
 			Siblings:   closestSiblings(g),
 		})
 	}
+	rateLimits := map[string]int{}
+	for _, pod := range v.Cluster.Pods {
+		rateLimits[pod.Node] = max(rateLimits[pod.Node], pod.L2RateLimit)
+	}
 	var out []Move
 	for _, planned := range balance.Plan(assignments) {
 		m := moves[planned.Key]
 		m.From = string(planned.From)
 		m.To = string(planned.To)
+		m.RateLimit = rateLimits[m.To]
 		out = append(out, m)
 	}
 	return out
