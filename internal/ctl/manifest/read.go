@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -102,6 +103,10 @@ func appendObject(objects []*unstructured.Unstructured, value any) (_ []*unstruc
 		return append(objects, obj), nil
 	}
 	for i, item := range items {
+		// In the API server's own lists, such as a ServiceList, the items have no type.
+		if item, isObject := item.(map[string]any); isObject && item["apiVersion"] == nil && item["kind"] == nil {
+			item["apiVersion"], item["kind"] = obj.GetAPIVersion(), strings.TrimSuffix(obj.GetKind(), "List")
+		}
 		if objects, err = appendObject(objects, item); err != nil {
 			return nil, fmt.Errorf("items[%d]: %w", i, err)
 		}

@@ -44,6 +44,7 @@ func TestRead(t *testing.T) {
 		"empty documents": "---\n# Source: chart\n---\n" + documents + "---\n\n---\n",
 		"JSON stream":     asJSON("a") + "\n" + asJSON("b"),
 		"nested Lists":    list(asJSON("a") + "," + list("") + "," + list(asJSON("b"))),
+		"typed List":      "{apiVersion: v1, kind: NodeList, items: [{metadata: {name: a}}, {metadata: {name: b}}]}",
 		"flow style":      "{apiVersion: v1, kind: Node, metadata: {name: a}}\n---\n" + asYAML("b"),
 		"BOM":             "\ufeff" + documents,
 		"UTF-16 and CRLF": windows,
