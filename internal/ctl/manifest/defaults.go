@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -22,6 +23,9 @@ func (p *previewer) setBuiltInDefaults(obj, previous snapshot.Object) error {
 	case *corev1.Namespace:
 		metav1.SetMetaDataLabel(&obj.ObjectMeta, corev1.LabelMetadataName, obj.Name)
 	case *corev1.Service:
+		if err := checkEnums(&obj.Spec); err != nil {
+			return rejection{err}
+		}
 		if obj.Spec.Type != corev1.ServiceTypeLoadBalancer {
 			return nil
 		}
@@ -32,6 +36,36 @@ func (p *previewer) setBuiltInDefaults(obj, previous snapshot.Object) error {
 		p.setClusterIPs(&obj.Spec)
 	}
 	return nil
+}
+
+// checkEnums rejects misspelt values, which the planners would take for another value.
+func checkEnums(spec *corev1.ServiceSpec) error {
+	path := field.NewPath("spec")
+	errs := slices.Concat(
+		checkEnum(path.Child("type"), spec.Type, corev1.ServiceTypeClusterIP, corev1.ServiceTypeExternalName,
+			corev1.ServiceTypeLoadBalancer, corev1.ServiceTypeNodePort),
+		checkEnum(path.Child("externalTrafficPolicy"), spec.ExternalTrafficPolicy,
+			corev1.ServiceExternalTrafficPolicyCluster, corev1.ServiceExternalTrafficPolicyLocal),
+		checkEnum(path.Child("ipFamilyPolicy"), ptr.Deref(spec.IPFamilyPolicy, ""), corev1.IPFamilyPolicySingleStack,
+			corev1.IPFamilyPolicyPreferDualStack, corev1.IPFamilyPolicyRequireDualStack),
+	)
+	for i, family := range spec.IPFamilies {
+		at := path.Child("ipFamilies").Index(i)
+		errs = append(errs, checkEnum(at, family, corev1.IPv4Protocol, corev1.IPv6Protocol)...)
+	}
+	for i, port := range spec.Ports {
+		errs = append(errs, checkEnum(path.Child("ports").Index(i).Child("protocol"), port.Protocol,
+			corev1.ProtocolSCTP, corev1.ProtocolTCP, corev1.ProtocolUDP)...)
+	}
+	return errs.ToAggregate()
+}
+
+// checkEnum accepts one of the allowed values, or none.
+func checkEnum[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
+	if value == "" || slices.Contains(allowed, value) {
+		return nil
+	}
+	return field.ErrorList{field.NotSupported(path, value, allowed)}
 }
 
 func checkLoadBalancer(svc, previous *corev1.Service) error {

@@ -89,10 +89,12 @@ type previewer struct {
 	denied atomic.Bool
 }
 
-// isIrrelevant reports whether an object cannot affect Herald. A mistyped kind in one of its API groups is relevant.
+// isIrrelevant reports whether an object cannot affect Herald. A mistyped kind in the core API group or in one of
+// Herald's is relevant. Without its group, an apiVersion names the core group.
 func (p *previewer) isIrrelevant(obj *unstructured.Unstructured) bool {
 	gvk := obj.GroupVersionKind()
-	isMistyped := (gvk.Group == api.GroupMetalLB || gvk.Group == api.GroupHerald) && !p.scheme.Recognizes(gvk)
+	groups := []string{corev1.GroupName, api.GroupMetalLB, api.GroupHerald}
+	isMistyped := slices.Contains(groups, gvk.Group) && !p.scheme.Recognizes(gvk)
 	return p.kinds[gvk] == nil && !isMistyped
 }
 
@@ -155,7 +157,7 @@ func (p *previewer) preview(ctx context.Context, edit *Edit, obj *unstructured.U
 		return rejection{fmt.Errorf("%s has no kind %s", obj.GetAPIVersion(), obj.GetKind())}
 	}
 	if obj.GetName() == "" {
-		return rejection{errors.New("metadata.name is missing")}
+		return rejection{errors.New("metadata.name is missing, or is not a string")}
 	}
 	stored, err := p.stored(ctx, k, obj)
 	if err != nil {
