@@ -172,6 +172,14 @@ func TestLostWriteResponse(t *testing.T) {
 		leader.pools.advance(&w.pools, 10)
 		leader.planWithoutFaults(w)
 		leader.deliverWrites(w, 100)
+		if f == responseLost {
+			// The IP stays in flight until the cache shows the write. Only then can blue/a release it.
+			w.wantIPs(t, map[string][]netip.Addr{"blue/a": onlyIP1, "green/b": nil})
+			leader.catchUp(&w.apiServer)
+			clear(leader.backoff)
+			leader.planWithoutFaults(w)
+			leader.deliverWrites(w, 100)
+		}
 		if f == delayed {
 			// The delayed write conflicts, because the resource version has changed.
 			if len(w.delayedRequests) != 1 {
