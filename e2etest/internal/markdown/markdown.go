@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -30,6 +31,8 @@ type Block struct {
 	Text     string
 	// Marks are the HTML comments directly before the block, each of the form "NAME" or "NAME: VALUE".
 	Marks map[string]string
+	// Section is the last second-level heading above the block.
+	Section string
 }
 
 // String returns the position of the block as FILE:LINE.
@@ -39,6 +42,15 @@ func (b Block) String() string { return fmt.Sprintf("%s:%d", b.Path, b.Line) }
 func (b Block) Has(mark string) bool {
 	_, ok := b.Marks[mark]
 	return ok
+}
+
+// Section returns the blocks below a second-level heading. It fails if there are none.
+func (p Page) Section(heading string) ([]Block, error) {
+	blocks := slices.DeleteFunc(slices.Clone(p.Blocks), func(b Block) bool { return b.Section != heading })
+	if len(blocks) == 0 {
+		return nil, fmt.Errorf("%s has no code block in a section called %q", p.Path, heading)
+	}
+	return blocks, nil
 }
 
 var hereDocument = regexp.MustCompile(`<<-? *['"]?(\w+)`)
@@ -98,7 +110,7 @@ func Parse(path, text string) (Page, error) {
 	page := Page{Path: path, Text: text}
 	marks := map[string]string{}
 	var open Block
-	var indent, fence string
+	var indent, fence, section string
 	for i, line := range strings.Split(text, "\n") {
 		opening := openingFence.FindStringSubmatch(line)
 		mark := comment.FindStringSubmatch(line)
@@ -111,10 +123,13 @@ func Parse(path, text string) (Page, error) {
 		case opening != nil:
 			indent = opening[1]
 			fence = opening[2]
-			open = Block{Path: path, Line: i + 2, Language: opening[3], Marks: marks}
+			open = Block{Path: path, Line: i + 2, Language: opening[3], Marks: marks, Section: section}
 			marks = map[string]string{}
 		case mark != nil:
 			marks[mark[1]] = mark[2]
+		case strings.HasPrefix(line, "## "):
+			section = strings.TrimPrefix(line, "## ")
+			clear(marks)
 		case strings.TrimSpace(line) != "":
 			clear(marks)
 		}

@@ -45,3 +45,36 @@ out
 		t.Error("a block without an end: want an error")
 	}
 }
+
+func TestSection(t *testing.T) {
+	t.Parallel()
+	page, err := Parse("a.md", strings.ReplaceAll(`## Before
+~~~
+1
+~~~
+## Tutorial
+~~~
+## a comment
+~~~
+### A step
+~~~
+2
+~~~
+## After
+~~~
+3
+~~~`, "~", "`"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks, err := page.Section("Tutorial")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(page.Blocks[1:3], blocks); diff != "" {
+		t.Errorf("blocks (-want +got):\n%s", diff)
+	}
+	if _, err := page.Section("Renamed"); err == nil {
+		t.Error("a missing section: want an error")
+	}
+}
