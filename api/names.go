@@ -155,7 +155,7 @@ const (
 )
 
 // Prefixes of the internal conditions, in which the controller stores its state for a Service. They are not a supported
-// API, and any release may change or remove them. See docs/development/decisions/0019-state-record.md.
+// API, and any release may change or remove them. See docs/development/design.md#state-in-conditions.
 const (
 	// ConditionPrefixIP is followed by a LoadBalancer IP, with dashes in place of colons.
 	ConditionPrefixIP = "ip." + GroupHerald + "/"

@@ -44,9 +44,9 @@ func reportedService(s *v1beta1.ServiceL2Status) model.ServiceKey {
 	return snapshot.ReportedPart(s).Service
 }
 
-// changeTracker finds the Services whose conditions may be out of date (decision 0052). What is announced for a Service
-// depends only on its own objects, on the Services that share its IPs, and on the clusterState. The zero value is ready
-// to use.
+// changeTracker finds the Services whose conditions may be out of date
+// (docs/development/design.md#planning-only-what-changed). What is announced for a Service depends only on its own
+// objects, on the Services that share its IPs, and on the clusterState. The zero value is ready to use.
 type changeTracker struct {
 	services       versions[*corev1.Service]
 	endpointSlices versions[*discoveryv1.EndpointSlice]

@@ -66,7 +66,7 @@ func (w chartWrite) String() string {
 }
 
 // chartObjectReconciler creates, updates and deletes the objects that the chart values define.
-// docs/development/decisions/0043-configuration-in-values.md explains why Helm does not.
+// docs/development/design.md#configuration-in-chart-values explains why Helm does not.
 type chartObjectReconciler struct {
 	client     client.Client
 	cache      laggingCache

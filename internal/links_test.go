@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -16,6 +17,7 @@ var (
 	codeBlock = regexp.MustCompile("(?ms)^```.*?^```|^    .*?$|`[^`\n]*`")
 	link      = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading   = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	namedPage = regexp.MustCompile(`\b(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
 	notInSlug = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
@@ -24,7 +26,7 @@ var (
 func TestLinks(t *testing.T) {
 	t.Parallel()
 	tree := os.DirFS("..")
-	pages := markdownPages(t, tree)
+	pages := readFiles(t, tree, ".md")
 	linked := map[string]bool{}
 	for name, text := range pages {
 		for _, m := range link.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
@@ -44,38 +46,58 @@ func TestLinks(t *testing.T) {
 			linked[name+" "+target] = true
 		}
 	}
+	const index = "docs/README.md"
 	for name := range pages {
-		index := "docs/README.md"
-		if strings.HasPrefix(name, "docs/development/decisions/0") {
-			index = "docs/development/decisions/README.md"
-		}
 		if strings.HasPrefix(name, "docs/") && name != index && !linked[index+" "+name] {
 			t.Errorf("%s does not list %s", index, name)
 		}
 	}
 }
 
-// markdownPages returns the text of all Markdown files, by path.
-func markdownPages(t *testing.T, tree fs.FS) map[string]string {
+// TestNamedPages checks the pages that messages, alerts, chart values and comments name, such as docs/bgp.md#bfd.
+func TestNamedPages(t *testing.T) {
+	t.Parallel()
+	tree := os.DirFS("..")
+	pages := readFiles(t, tree, ".md")
+	sources := readFiles(t, tree, ".go", ".yaml", ".yml", ".tpl", ".txt", ".txtar", ".json", ".sh", ".mk", ".js")
+	found := 0
+	for name, text := range sources {
+		for _, m := range namedPage.FindAllStringSubmatch(text, -1) {
+			found++
+			page, exists := pages[m[1]]
+			if !exists {
+				t.Errorf("%s names %s, which does not exist", name, m[1])
+			} else if m[2] != "" && !hasHeading(page, m[2]) {
+				t.Errorf("%s names %s, which has no heading #%s", name, m[1], m[2])
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("no file names a page")
+	}
+}
+
+// readFiles returns the text of all files with one of the extensions, by path.
+func readFiles(t *testing.T, tree fs.FS, extensions ...string) map[string]string {
 	t.Helper()
-	pages := map[string]string{}
+	files := map[string]string{}
 	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if d != nil && d.IsDir() {
 			if d.Name() == "node_modules" || d.Name() == ".git" || name == "bin" {
 				return fs.SkipDir
 			}
 		}
-		if err != nil || path.Ext(name) != ".md" {
+		if err != nil || !slices.Contains(extensions, path.Ext(name)) {
 			return err
 		}
 		text, err := fs.ReadFile(tree, name)
-		pages[name] = string(text)
+		files[name] = string(text)
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pages
+	return files
 }
 
 // hasHeading computes anchors as GitHub does.

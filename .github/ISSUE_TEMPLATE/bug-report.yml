@@ -5,7 +5,7 @@ body:
   - type: markdown
     attributes:
       value: >
-        [Report a bug](https://github.com/heraldlb/herald/blob/main/docs/troubleshooting/bug-report.md) says how to
+        [Report a bug](https://github.com/heraldlb/herald/blob/main/docs/troubleshooting.md#report-a-bug) says how to
         collect what this form asks for. Report vulnerabilities
         [privately](https://github.com/heraldlb/herald/security/advisories/new).
   - type: textarea

@@ -1,5 +1,5 @@
 # Default values for the Herald chart. Unknown keys are rejected. Values files for MetalLB's chart are accepted
-# (docs/reference/metallb-differences.md).
+# (docs/migrate-from-metallb.md#differences-from-metallb).
 
 # -- Overrides the chart name.
 nameOverride: ""
@@ -27,7 +27,7 @@ addresses: null
 # -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`. `false` deletes them.
 dhcp: null
 
-# -- IPAddressPools, as a list of `{name, labels, spec}` (docs/how-to/helm-values.md).
+# -- IPAddressPools, as a list of `{name, labels, spec}` (docs/install.md#configure-with-helm-values).
 ipAddressPools: null
 # -- L2Advertisements, in the same format.
 l2Advertisements: null
@@ -53,7 +53,7 @@ warnings: refuse
 # -- Namespaces of other Herald or MetalLB installations, which are exempt from `warnings`.
 otherInstallations: []
 
-# -- Adapt to OpenShift (docs/how-to/platforms.md). Null: autodetect.
+# -- Adapt to OpenShift (docs/platforms.md). Null: autodetect.
 openShift: null
 
 crds:
@@ -111,7 +111,7 @@ prometheus:
     metricRelabelings: []
     # -- Target relabeling rules.
     relabelings: []
-  # Alerts: docs/troubleshooting/alerts.md explains each of them.
+  # Alerts: docs/monitoring.md#alerts explains each of them.
   prometheusRule:
     # -- Create a PrometheusRule.
     enabled: false
@@ -250,7 +250,7 @@ controller:
   logLevel: info
   # -- How long a Service can get its old IPs back after a deletion or a pool edit. `0s` disables this.
   rememberAddresses: 10m
-  # -- Mark backend Pods on dead nodes not ready (docs/reference/dead-nodes.md).
+  # -- Mark backend Pods on dead nodes not ready (docs/failures.md#pods-of-dead-nodes).
   deadNodes: true
   # -- `tag` defaults to the chart's appVersion. `digest` pins the image.
   image:
@@ -286,7 +286,7 @@ controller:
     runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
-  # -- Resource requests and limits. For large clusters, see docs/reference/scale.md.
+  # -- Resource requests and limits. For large clusters, see docs/benchmarks.md#large-clusters.
   resources:
     requests:
       cpu: 50m

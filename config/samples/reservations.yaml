@@ -1,4 +1,4 @@
-# Reserved addresses and quotas. See docs/reference/allocation.md.
+# Reserved addresses and quotas. See docs/addresses.md#how-herald-chooses-an-ip.
 #
 # Each namespace may have 4 IPv4 addresses of the pool, and the namespace shop 8.
 apiVersion: metallb.io/v1beta1

@@ -117,7 +117,8 @@ func (e event) repeat(ctx context.Context) error {
 	return wait.Sleep(ctx, eventTail)
 }
 
-// measureSizing records the idle and busy CPU usage, from which docs/reference/scale.md derives the CPU requests.
+// measureSizing records the idle and busy CPU usage, from which docs/benchmarks.md#large-clusters derives the CPU
+// requests.
 func (f *fleet) measureSizing(ctx context.Context, s report.Scale) error {
 	if _, err := f.measureIdle(ctx, s); err != nil {
 		return err

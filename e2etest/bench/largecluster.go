@@ -24,8 +24,8 @@ func largeClusterLab() lab.Options {
 	return o
 }
 
-// largeCluster measures idle usage for the sizing advice in docs/reference/scale.md. Two real speakers announce all
-// Services with both L2 and BGP. The other nodes exist only in the API.
+// largeCluster measures idle usage for the sizing advice in docs/benchmarks.md#large-clusters. Two real speakers
+// announce all Services with both L2 and BGP. The other nodes exist only in the API.
 func largeCluster(ctx context.Context, c *cluster) error {
 	nodes := c.opts.Size.LargeClusterNodes
 	c.logf("creating %d Services and %d Nodes", servicesPerNode*nodes, nodes)

@@ -298,7 +298,7 @@ func (o *Options) ParseImage(arg string) error {
 	return nil
 }
 
-// FastFailover returns the ChartValues of the setup in docs/how-to/fast-failover.md.
+// FastFailover returns the ChartValues of the setup in docs/net-admin.md#fast-failover.
 func FastFailover() []string {
 	return []string{"speaker.failoverAfter=250ms", "speaker.netAdmin=true"}
 }

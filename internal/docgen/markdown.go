@@ -36,7 +36,7 @@ func fenced(indented string) string {
 	return "\n```text\n" + regexp.MustCompile(`(?m)^  `).ReplaceAllString(indented, "") + "\n```\n"
 }
 
-// linkDocs turns paths such as docs/reference/l2.md into links. docs is the URL of that directory, such as "../".
+// linkDocs turns paths such as docs/l2.md into links. docs is the URL of that directory, such as "../".
 func linkDocs(text, docs string) string {
-	return regexp.MustCompile(`docs/([\w/-]+\.md)`).ReplaceAllString(text, "[$1]("+docs+"$1)")
+	return regexp.MustCompile(`docs/([\w/-]+\.md(?:#[\w-]+)?)`).ReplaceAllString(text, "[$1]("+docs+"$1)")
 }

@@ -178,8 +178,8 @@ func readVocabulary(t *testing.T) (v vocabulary) {
 	return v
 }
 
-// userPages returns the hand-written text of the pages for users, by path. Decision records describe the past, and the
-// pages for contributors name Go identifiers and the flags of test tools.
+// userPages returns the hand-written text of the pages for users, by path. The pages for contributors
+// name Go identifiers and the flags of test tools.
 func userPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}

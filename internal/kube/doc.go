@@ -9,7 +9,7 @@
 // sends the difference, and backs off for each object separately.
 //
 // NewManager plugs these into controller-runtime's extension points
-// (docs/development/decisions/0026-controller-runtime.md):
+// (docs/development/design.md#extensions-to-controller-runtime):
 //
 //	cache.go       NewCache        reading a half-synced cache is an error
 //	catchup.go     NewCache        a list shows the component's own writes

@@ -19,7 +19,7 @@ const (
 	KeyPeer      = "peer"
 	KeyKind      = "kind"   // of a Kubernetes object
 	KeyObject    = "object" // namespace/name of a Kubernetes object
-	KeyReason    = "reason" // a code of docs/reference/reasons.md or docs/how-to/ip-history.md
+	KeyReason    = "reason" // a code of docs/reference/reasons.md or docs/monitoring.md#find-out-who-had-an-ip
 	KeyError     = "error"
 	KeyCount     = "count"
 	KeyDuration  = "duration"
@@ -27,7 +27,7 @@ const (
 )
 
 // ComponentAudit is the KeyComponent of the lines that record which Service and which node had an IP. Users search for
-// these lines, so their messages and keys must stay as docs/how-to/ip-history.md describes them.
+// these lines, so their messages and keys must stay as docs/monitoring.md#find-out-who-had-an-ip describes them.
 const ComponentAudit = "audit"
 
 // ParseLevel reads the value of --log-level. The names are MetalLB's: all,

@@ -3,7 +3,7 @@
 // Package audit logs each IP that a node starts or stops announcing, and each VIP that it takes over.
 //
 // It runs beside the failover engine and BGP, and needs no API server: after a change, it compares their state with
-// what it has logged. docs/how-to/ip-history.md describes the lines.
+// what it has logged. docs/monitoring.md#find-out-who-had-an-ip describes the lines.
 package audit
 
 import (

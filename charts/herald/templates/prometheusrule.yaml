@@ -1,6 +1,6 @@
-{{- /* Alerts that MetalLB also has keep its names. Each alert needs a section in docs/troubleshooting/alerts.md. */}}
+{{- /* Alerts that MetalLB also has keep its names. Each alert needs a section in docs/monitoring.md#alerts. */}}
 {{- $r := .Values.prometheus.prometheusRule | default dict }}
-{{- $runbook := printf "%s/blob/%s/docs/troubleshooting/alerts.md" .Chart.Home .Chart.AppVersion }}
+{{- $runbook := printf "%s/blob/%s/docs/monitoring.md" .Chart.Home .Chart.AppVersion }}
 {{- /* Keeps an alert on the leader's metrics firing while there is no leader. Its arguments: labels, alert name. */}}
 {{- $stillFiring := `(max by (%s) (ALERTS{alertname="%s",alertstate="firing"}) unless on () leader_election_master_status{name="herald-controller"} == 1)` }}
 {{- /* Arguments of label_replace that take the namespace from the service label. The target's namespace is Herald's. */}}

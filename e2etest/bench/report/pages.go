@@ -14,11 +14,10 @@ const (
 	chartFile      = "docs/benchmarks.svg"
 	readmeFile     = "README.md"
 	benchmarksFile = "docs/benchmarks.md"
-	scaleFile      = "docs/reference/scale.md"
 )
 
 // Files returns the paths that Save and Render write, relative to the source tree.
-func Files() []string { return []string{resultsFile, chartFile, readmeFile, benchmarksFile, scaleFile} }
+func Files() []string { return []string{resultsFile, chartFile, readmeFile, benchmarksFile} }
 
 // Render updates the tables and the chart from the data file in the source tree at root.
 func Render(root string) error {
@@ -58,8 +57,8 @@ func renderFiles(root string) (map[string]string, error) {
 			"overload-early": rs.overloadTable(EarlyMoves, EarlyUnanswered),
 			"overload-late":  rs.overloadTable(LateMoves, LateUnanswered),
 			"heraldctl":      rs.commandTable(L2) + "\n" + rs.commandTable(BGP),
+			"requests":       rs.requestTable(),
 		},
-		scaleFile: {"requests": rs.requestTable()},
 	}
 	files := map[string]string{chartFile: rs.chart()}
 	for path, sections := range pages {

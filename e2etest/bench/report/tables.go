@@ -12,9 +12,8 @@ import (
 
 const (
 	notMeasured = "not measured"
-	// kube-vip was measured by hand, as docs/benchmarks.md describes.
+	// kube-vip is measured outside make bench, as docs/benchmarks.md describes.
 	kubeVIPTitle = "kube-vip 1.2.3"
-	kubeVIPDate  = "2026-12-29"
 )
 
 // row describes how a metric is presented.
@@ -93,7 +92,7 @@ func (r Result) figureWithRange() string {
 	return fmt.Sprintf("%s (%s to %s, n=%d)", r.figure(), lowest, highest, len(r.Samples))
 }
 
-// summary returns a table of medians that includes kube-vip, followed by the dates. MetalLB has one column, which shows
+// summary returns a table of medians that includes kube-vip. MetalLB has one column, which shows
 // its default mode wherever that was measured.
 func (rs Results) summary(metrics ...Metric) string {
 	herald := []Setup{Default, Fast}
@@ -107,10 +106,7 @@ func (rs Results) summary(metrics ...Metric) string {
 		kubeVIP := cmp.Or(m.row().kubeVIP, notMeasured)
 		table = append(table, append(rs.cells(m, herald, Result.figure), metalLB, kubeVIP))
 	}
-	shown := slices.DeleteFunc(slices.Clone(rs), func(r Result) bool { return !slices.Contains(metrics, r.Metric) })
-	dates := shown.distinct(func(r Result) string { return r.Date })
-	caption := fmt.Sprintf("Measured on %s; kube-vip by hand on %s.\n", strings.Join(dates, ", "), kubeVIPDate)
-	return markdown(table) + "\n" + caption
+	return markdown(table)
 }
 
 // details returns a table of medians with their ranges.

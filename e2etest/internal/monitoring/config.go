@@ -26,7 +26,7 @@ const (
 	rulesFile  = "rules.yaml"
 	namespace  = "metallb-system"
 	// guide begins with the chart values that enable monitoring.
-	guide = "docs/how-to/monitoring.md"
+	guide = "docs/monitoring.md"
 )
 
 // object is a YAML mapping.

@@ -53,7 +53,7 @@ func gitopsCommands() map[string]command {
 		},
 		"example": {
 			usage: "PAGE NAME",
-			help:  "Print the code block that is marked <!-- example: NAME --> in a page, such as how-to/gitops.",
+			help:  "Print the code block that is marked <!-- example: NAME --> in a page, such as install.",
 			run:   example,
 		},
 	}

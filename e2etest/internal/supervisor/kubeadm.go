@@ -61,7 +61,7 @@ func (s *Supervisor) disk(node string) string {
 	return filepath.Join(s.dir, "disks", node)
 }
 
-// kubeadm makes a control plane of the nodes, as docs/how-to/control-plane.md says.
+// kubeadm makes a control plane of the nodes, as docs/control-plane.md says.
 func (s *Supervisor) kubeadm(ctx context.Context) (err error) {
 	if s.client, err = kubernetes.NewForConfig(s.restConfig()); err != nil {
 		return fmt.Errorf("client: %w", err)

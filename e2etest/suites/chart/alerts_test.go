@@ -142,7 +142,7 @@ func TestRunbooks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(strings.ToLower(page.Text), "\n## "+match[2]+"\n") {
+		if !strings.Contains(strings.ToLower(page.Text), "\n### "+match[2]+"\n") {
 			t.Errorf("%s has no section for %s", page.Path, one.Alert)
 		}
 	}
@@ -151,7 +151,7 @@ func TestRunbooks(t *testing.T) {
 // By default, kube-prometheus-stack ignores monitors and rules that lack the name of its release as a label.
 func TestKubePrometheusStackExample(t *testing.T) {
 	t.Parallel()
-	page, err := markdown.Read(repo.Path(), "docs/how-to/monitoring.md")
+	page, err := markdown.Read(repo.Path(), "docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

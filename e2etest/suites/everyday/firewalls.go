@@ -123,7 +123,7 @@ func (t *trial) withFirewalls(node, script string) {
 // documented returns the commands that the documentation gives for a firewall. Its example networks are the lab's.
 func (t *trial) documented(firewall string) (script string) {
 	t.step(func() error {
-		page, err := markdown.Read(t.root, "docs/troubleshooting/firewall.md")
+		page, err := markdown.Read(t.root, "docs/troubleshooting.md")
 		if err != nil {
 			return err
 		}

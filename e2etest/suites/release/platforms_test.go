@@ -33,7 +33,7 @@ func TestWithoutRegistry(t *testing.T) {
 	if out, err := u.shell("node1").run(setup); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	u.follow("how-to/air-gapped")
+	u.follow("install", "Install without internet access")
 }
 
 // offlineTalos generates a machine configuration for each node of the Talos page. It makes
@@ -59,7 +59,7 @@ func TestTalos(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "bash")
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(os.Environ(), "HOME="+cmd.Dir, "PATH="+bin+":"+os.Getenv("PATH"))
-	tutorial{T: t, shells: map[string]*shell{"cp": startShell(t, cmd, offlineTalos)}}.follow("how-to/talos")
+	tutorial{T: t, shells: map[string]*shell{"cp": startShell(t, cmd, offlineTalos)}}.follow("platforms", "Talos")
 
 	text, err := os.ReadFile(filepath.Join(cmd.Dir, "192.168.2.11"))
 	if err != nil {

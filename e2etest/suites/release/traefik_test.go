@@ -77,7 +77,7 @@ func installTraefik(t *testing.T) inspector {
 	if _, err := os.Stat(traefikBinary); err != nil {
 		t.Skip("NOT TESTED: make bin/traefik gets Traefik if micromamba is installed")
 	}
-	page, err := markdown.Read(repo.Path(), "docs/how-to/ingress.md")
+	page, err := markdown.Read(repo.Path(), "docs/ingress.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,24 +35,27 @@ func TestTutorialKind(t *testing.T) {
 		PATH=$PWD/bin/kubernetes:$PATH
 		unset KUBECONFIG
 		kind() { [[ $1 != create ]] || set -- "$@" --image "$KIND_IMAGE"; command kind "$@"; }`)
-	tutorial{T: t, shells: map[string]*shell{"cp": sh}}.follow("tutorials/kind")
+	tutorial{T: t, shells: map[string]*shell{"cp": sh}}.follow("quickstart", "Try Herald on kind")
 }
 
 // TestTutorials runs each of the other tutorials in a new lab without Herald.
 func TestTutorials(t *testing.T) {
 	needHost(t)
-	for name, o := range map[string]lab.Options{
-		"lan":           {},
-		"bgp":           {Routers: []lab.Router{{Daemon: "frr"}}},
-		"control-plane": {Kubeadm: true},
+	for name, tt := range map[string]struct {
+		page, section string
+		options       lab.Options
+	}{
+		"lan":           {"quickstart", "Try Herald on your LAN", lab.Options{}},
+		"bgp":           {"bgp", "Tutorial: BGP with an FRR router", lab.Options{Routers: []lab.Router{{Daemon: "frr"}}}},
+		"control-plane": {"control-plane", "Set it up with kubeadm", lab.Options{Kubeadm: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			newTutorial(t, o).follow("tutorials/" + name)
+			newTutorial(t, tt.options).follow(tt.page, tt.section)
 		})
 	}
 }
 
-// tutorial runs a page's sh blocks, with one shell per host. docs/development/testing.md explains the markers.
+// tutorial runs the sh blocks of a section, with one shell per host. docs/development/testing.md explains the markers.
 type tutorial struct {
 	*testing.T
 	lab    *lab.Lab
@@ -70,13 +73,17 @@ func newTutorial(t *testing.T, o lab.Options) tutorial {
 	return tutorial{T: t, lab: v.Lab, shells: map[string]*shell{}}
 }
 
-// follow runs the page docs/NAME.md.
-func (u tutorial) follow(name string) {
+// follow runs a section of a page in docs.
+func (u tutorial) follow(name, section string) {
 	page, err := markdown.Read(repo.Path(), "docs/"+name+".md")
 	if err != nil {
 		u.Fatal(err)
 	}
-	for i, block := range page.Blocks {
+	blocks, err := page.Section(section)
+	if err != nil {
+		u.Fatal(err)
+	}
+	for i, block := range blocks {
 		if block.Language != "sh" || block.Has("not run") {
 			continue
 		}
@@ -86,7 +93,7 @@ func (u tutorial) follow(name string) {
 			}
 		}
 		for host := range strings.FieldsSeq(cmp.Or(block.Marks["on"], "cp")) {
-			if rest := page.Blocks[i+1:]; len(rest) > 0 && rest[0].Language == "text" {
+			if rest := blocks[i+1:]; len(rest) > 0 && rest[0].Language == "text" {
 				u.expect(host, block, rest[0])
 			} else {
 				u.once(host, block)

@@ -10,9 +10,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Services with different Pods may share an IP, even with externalTrafficPolicy Local (decision 0051). Normally, the
-// oldest one alone determines the nodes that can announce it. If all of them consent, the nodes of each one can, and
-// they are ranked. So none of the Services loses a backup, and all fail over without the API server.
+// Services with different Pods may share an IP, even with externalTrafficPolicy Local
+// (docs/development/design.md#shared-ips-with-different-pods). Normally, the oldest one alone determines the nodes that
+// can announce it. If all of them consent, the nodes of each one can, and they are ranked. So none of the Services
+// loses a backup, and all fail over without the API server.
 
 const (
 	// maxPlacement is how many Services can determine the nodes of one IP. Each has a bit in a Missing.

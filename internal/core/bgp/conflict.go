@@ -102,8 +102,9 @@ type Conflict struct {
 func (c *Conflict) Error() string { return c.Text }
 
 // Conflicts decides which sessions Herald leaves to other programs on the node, such as the CNI
-// (docs/development/decisions/0021). Even a connection attempt can do harm: with graceful restart, a router interprets
-// a second connection as a restart of its neighbor, and drops the first session and its routes (RFC 4724, section 4.2).
+// (docs/development/design.md#bgp-sessions-of-other-programs). Even a connection attempt can do harm: with graceful
+// restart, a router interprets a second connection as a restart of its neighbor, and drops the first session and its
+// routes (RFC 4724, section 4.2).
 //
 // The check only applies before Herald dials. Herald never gives up an established session.
 type Conflicts struct {
@@ -172,7 +173,7 @@ func (c *Conflicts) heldDown(a Adjacency) *Conflict {
 		"and a router accepts only one session per IP. Herald waits until that session has been gone for %s. "+
 		"If Herald replaces that program, set speaker.bgpConflictHoldDown=0s. "+
 		"Otherwise, set a different sourceAddress, peer with another router, "+
-		"or let the CNI advertise the IPs (docs/how-to/bgp.md)",
+		"or let the CNI advertise the IPs (docs/bgp.md)",
 		a.Router.Addr(), a.Local, c.HoldDown)
 	return &Conflict{Outcome: HeldDown, Text: text}
 }

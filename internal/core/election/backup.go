@@ -201,7 +201,8 @@ func (e *elector) nodeHung(g *group) failover {
 //
 // The owner keeps the group for up to Config.ProxyTimeout, so that a speaker restart breaks no connections. But a
 // kernel also answers probes while the node is booting, or after all its containers have stopped. The owner therefore
-// gets more time than MetalLB would give it only if there is other evidence that it serves clients (decision 0046).
+// gets more time than MetalLB would give it only if there is other evidence that it serves clients
+// (docs/development/design.md#deviations-from-metallb-need-evidence).
 func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	g.monitor.setStatus(e.now, ownerSpeakerDown)
 	downSince := g.monitor.statusSince

@@ -2,7 +2,7 @@
 
 // Package election decides which node answers ARP and NDP for each VIP. Read the overview in
 // docs/development/protocol.md first: it introduces the terms, the states, and the two ways in which a VIP moves.
-// Section numbers in this package refer to that page, and decision numbers to docs/development/decisions.
+// Section numbers in this package refer to that page.
 //
 // Moving a VIP breaks its connections, so a VIP stays with its owner until a backup finds that the owner cannot serve
 // it (a failover), or the owner offers it to a higher-ranked node (a switchover). There is no quorum or voting, and a

@@ -13,7 +13,8 @@ import (
 )
 
 // An incumbent is a node on which another program, such as kube-vip or MetalLB during a migration, answers ARP or NDP
-// for a VIP. That node has the clients' connections, so it should own the VIP (section 6.13, decision 0025).
+// for a VIP. That node has the clients' connections, so it should own the VIP (section 6.13,
+// docs/development/design.md#incumbents).
 //
 // A speaker receives no replies from its own node, so it cannot tell that it is on the incumbent. Instead, an owner is
 // elected as usual, sees the incumbent reply to its VIP probes or conflict checks, and offers it the group.

@@ -111,8 +111,9 @@ func (rk *ranker) sortByRank(g *group, nodes []model.NodeName, siblings siblingC
 
 // backups returns up to maxBackups nodes that could take a group from owner. They are chosen by score, then by whether
 // they are in the VIPs' subnets, and then by their distance from the owner in the ring. The ring order is the same for
-// all groups, so a node has few owners to monitor, however many groups there are (decision 0014). Use sortByRank to get
-// the order in which they take over.
+// all groups, so a node has few owners to monitor, however many groups there are
+// (docs/development/design.md#probe-the-node-and-not-its-speaker). Use sortByRank to get the order in which they take
+// over.
 func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
 	backups := make([]model.NodeName, 0, maxBackups)
 	for _, r := range g.rings {

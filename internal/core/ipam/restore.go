@@ -13,7 +13,7 @@ import (
 // A backup tool restores Services without their status, and may create Services, pools and IPReservations in any order.
 // The annotations of a restored Service still list its former IPs and their pools. The Service waits for those pools
 // instead of taking an IP from one that happened to be restored earlier, and then chooses before all other Services.
-// See docs/development/decisions/0033-report-do-not-renumber.md.
+// See docs/development/design.md#report-instead-of-renumbering.
 
 // awaitedRestore explains which pool a restored Service waits for. It returns the zero Reason if there is none.
 func (x *poolIndex) awaitedRestore(svc *service) reason.Reason {

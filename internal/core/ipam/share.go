@@ -53,7 +53,7 @@ func (s *slot) keyOrPortConflict(svc *service) conflict {
 }
 
 // conflict checks all rules of sharing: those of keyOrPortConflict, and that svc does not change how the slot's users
-// are announced. See docs/development/decisions/0012-who-shares-an-address.md.
+// are announced. See docs/development/design.md#shared-ips.
 func (s *slot) conflict(svc *service, m membership) conflict {
 	if c := s.keyOrPortConflict(svc); c.exists() {
 		return c

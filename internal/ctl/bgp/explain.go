@@ -279,7 +279,7 @@ func SessionFix(v *ctl.View, node model.NodeName) string {
 	if v.WhyStale(node) != "" {
 		return "Check that the node and its speaker are running."
 	}
-	return "Fix the session: docs/reference/bgp.md explains the errors."
+	return "Fix the session: docs/troubleshooting.md explains the errors."
 }
 
 // DescribeRestart says why a Service is reachable although the speaker that advertised it has no session.

@@ -17,7 +17,7 @@ import (
 )
 
 const l2Long = `Each L2 VIP has one owner: the node that answers ARP and NDP for it. Moving a VIP breaks most
-established connections unless speaker.netAdmin is set (see docs/how-to/connection-handoff.md).`
+established connections unless speaker.netAdmin is set (see docs/net-admin.md#connection-handoff).`
 
 func l2Command(s *source) *cobra.Command {
 	cmd := groupCommand("l2", "List and move L2 VIPs", ownersCommand(s), moveCommand(s), balanceCommand(s))

@@ -86,10 +86,8 @@ type otherLoadBalancer struct {
 	serves func(class string) bool
 }
 
-// migrationAdvice refers to the guide for migrating from a load balancer.
-func migrationAdvice(from string) string {
-	return "To migrate its Services, follow docs/how-to/migrate-from-" + from + ".md."
-}
+// migrationAdvice refers to the guide for migrating from another load balancer.
+const migrationAdvice = "To migrate its Services, follow docs/migrate-from-others.md."
 
 // isHeraldSpeaker tells Herald's speaker from MetalLB's, which has the same labels.
 func isHeraldSpeaker(c corev1.Container) bool {
@@ -111,10 +109,10 @@ func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 		const fix = "To replace it and keep your IPs, run: heraldctl migrate"
 		return otherLoadBalancer{name: "MetalLB", fix: fix, hasSameCRDs: true}, true
 	case strings.Contains(c.Image, "kube-vip") && kubeVIPServices:
-		return otherLoadBalancer{name: "kube-vip", fix: migrationAdvice("kube-vip")}, true
+		return otherLoadBalancer{name: "kube-vip", fix: migrationAdvice}, true
 	case strings.Contains(c.Image, "klipper-lb"):
 		fix := "Start k3s with --disable=servicelb, and remove ServiceLB's finalizer from its Services " +
-			"(see docs/how-to/k3s.md). " + migrationAdvice("servicelb")
+			"(see docs/platforms.md#k3s). " + migrationAdvice
 		return otherLoadBalancer{name: "ServiceLB", fix: fix}, true
 	}
 	return other, false
@@ -131,7 +129,7 @@ func (inv *inventory) others() (others []otherLoadBalancer) {
 		}
 	}
 	if inv.cilium != ciliumOff {
-		fix := migrationAdvice("cilium")
+		fix := migrationAdvice
 		cilium := otherLoadBalancer{name: "Cilium's LB-IPAM", fix: fix, serves: inv.cilium.manages}
 		others = append(others, cilium)
 	}
@@ -177,7 +175,7 @@ func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Resu
 		return preflight.Result{
 			Severity: preflight.Warning,
 			Message:  "another load balancer has assigned IPs to " + preflight.List(names),
-			Fix:      "If it is still running, set loadBalancerClass, or follow a migration guide in docs/how-to.",
+			Fix:      "If it is still running, set loadBalancerClass, or follow docs/migrate-from-others.md.",
 		}
 	}
 	if slices.ContainsFunc(inv.nodes.Items, enablesServiceLB) {

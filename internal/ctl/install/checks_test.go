@@ -205,7 +205,7 @@ func TestAdviceForAddresses(t *testing.T) {
 
 func TestEveryCheckIsDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/how-to/install.md")
+	page, err := os.ReadFile("../../../docs/install.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@
 //
 // The state machine in core/bgp decides what is sent. This package connects, and encodes and decodes messages. It uses
 // GoBGP's codec, and is the only package that imports GoBGP. It does not use GoBGP's server, which costs every node
-// 9 MB of memory (docs/development/decisions/0007).
+// 9 MB of memory (docs/development/design.md#bgp-sessions-without-a-routing-daemon).
 //
 // The node always dials. It listens on no port. It does not dial a router that another program on the node peers with
 // (bgp.Conflicts).

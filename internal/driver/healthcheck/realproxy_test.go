@@ -143,7 +143,7 @@ func TestRealKubeProxy(t *testing.T) {
 			awaitState(t, apiServerDown, readiness.Node{KubeProxy: readiness.KubeProxyHung, ProxyMode: tt.mode})
 			awaitState(t, metricsClosed, readiness.Node{KubeProxy: readiness.KubeProxyHealthy})
 			if got := Probe(t.Context(), "127.0.0.1:10256", KubeProxyHealthRequest); got != KubeProxyHealthy {
-				t.Errorf("got answer %d: port 10256 now tells that there are no rules, so revisit decision 0046", got)
+				t.Errorf("got answer %d: port 10256 now tells that there are no rules, so backups could use that", got)
 			}
 
 			close(c.listed)

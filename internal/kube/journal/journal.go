@@ -16,7 +16,7 @@
 //	old leader  Its next Commit conflicts and returns ErrLost, and the process exits.
 //
 // This costs one request for each reconcile that assigns IPs, and none in a converged cluster. See
-// docs/development/decisions/0006-allocation-journal.md.
+// docs/development/design.md#the-allocation-journal.
 //
 // The ConfigMap also carries memos from one leader to the next: the IPs of Services that were recently deleted, or that
 // lost them to an edit. See SetRemembered.

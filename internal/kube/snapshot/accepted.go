@@ -11,7 +11,7 @@ import (
 )
 
 // The controller records the spec that it has accepted in the status of each configuration object. While the current
-// spec is rejected, the accepted one stays in effect. See docs/development/decisions/0049-last-valid-version.md.
+// spec is rejected, the accepted one stays in effect. See docs/development/design.md#the-last-valid-version.
 
 // ObjectID identifies a configuration object in Herald's namespace.
 type ObjectID struct{ Kind, Name string }

@@ -22,7 +22,7 @@ import (
 // Record is the state that the controller persists for a Service. Each fact is stored as a condition, because tenants
 // cannot write conditions. The condition's type names the IP or node, and its reason is the state: for example, the
 // type ip.heraldlb.io/192.0.2.1 with the NeverAnnounced reason. Messages are never parsed. See
-// docs/development/decisions/0019-state-record.md.
+// docs/development/design.md#state-in-conditions.
 //
 // The zero Record means that nothing is known, as after a migration from MetalLB. The Service then keeps its IPs.
 type Record struct {

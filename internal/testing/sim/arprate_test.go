@@ -141,7 +141,7 @@ func checkARPRate(t *testing.T, cfg sim.Config) {
 	meter.wantAtMost(t, switchLimit, "while a speaker stalls")
 	w.wantNoMoves()
 
-	if cfg.Nodes == 3 { // larger clusters exceed the limit here (docs/reference/l2.md)
+	if cfg.Nodes == 3 { // larger clusters exceed the limit here (docs/l2.md)
 		for _, pause := range []time.Duration{1200 * ms, 5 * time.Second} {
 			w.SetSwitch(sim.LAN, false)
 			w.Run(pause)

@@ -16,7 +16,7 @@ import (
 
 // This file has the rules by which every random history is judged. A guarantee holds in each history that meets its
 // premise. If a seed breaks one, fix Herald, or change the guarantee for all histories, here and in
-// docs/reference/l2.md. Never add a case that fits the seed.
+// docs/l2.md. Never add a case that fits the seed.
 
 // outcome is what a history has measured, and under which conditions.
 type outcome struct {

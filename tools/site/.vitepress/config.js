@@ -24,11 +24,10 @@ export default defineConfig({
   head: [['link', { rel: 'icon', href: 'data:,' }]],
   themeConfig: {
     nav: [
-      part('Tutorials', 'tutorials'),
-      part('How-to', 'how-to'),
-      part('Concepts', 'concepts'),
-      part('Reference', 'reference'),
-      part('Troubleshooting', 'troubleshooting'),
+      { text: 'Quick start', link: '/quickstart' },
+      { text: 'Install', link: '/install' },
+      { text: 'Troubleshooting', link: '/troubleshooting' },
+      { text: 'Reference', link: '/reference/api', activeMatch: '^/reference/' },
     ],
     sidebar: sections,
     outline: [2, 3],
@@ -78,19 +77,12 @@ function readSections() {
   const texts = readFileSync(join(docs, 'README.md'), 'utf8').split(/^## /m).slice(1)
   const all = texts.map((section) => ({
     text: section.split('\n', 1)[0],
-    collapsed: true, // the section of the current page expands automatically
     items: [...section.matchAll(/^\* \[(.+?)\]\((.+?)\.md\)/gm)].map(([, text, link]) => ({
       text,
       link: '/' + link.replace(/README$/, ''),
     })),
   }))
   return all.filter((section) => section.items.length > 0)
-}
-
-// part returns an entry of the top navigation. It leads to the first page of a directory.
-function part(text, directory) {
-  const first = sections.flatMap((section) => section.items).find((item) => item.link.startsWith(`/${directory}/`))
-  return { text, link: first.link, activeMatch: `^/${directory}/` }
 }
 
 // renderDiagrams hands fenced mermaid blocks to theme/Diagram.vue.

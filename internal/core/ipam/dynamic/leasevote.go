@@ -12,7 +12,7 @@ import (
 
 // leaseVote combines the nodes' reports about one lease. Each node reports only what the DHCP server told it. An
 // attacker with a speaker's ServiceAccount token can forge that node's report, so two nodes must agree on every change.
-// See docs/development/decisions/0018-addresses-from-the-network.md.
+// See docs/development/design.md#dhcp-leases-and-ipv6-prefixes.
 type leaseVote struct {
 	now time.Time
 	// ballots has one element for each node that can request the lease, even if it has not reported on it.

@@ -3,4 +3,4 @@ name: traefik
 version: 0.0.0
 description: >-
   A stand-in for Traefik's Helm chart, which the tests cannot download. It supports only the values that
-  docs/how-to/ingress.md sets, and uses the real chart's defaults for probes, the update strategy and the grace period.
+  docs/ingress.md sets, and uses the real chart's defaults for probes, the update strategy and the grace period.
