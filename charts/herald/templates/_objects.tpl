@@ -26,10 +26,11 @@ of a shorthand is a pool, to which the controller adds an L2Advertisement of the
 {{- range join "," .Values.addresses | splitList "," }}
 {{- $ranges = append $ranges (include "herald.trimRange" .) }}
 {{- end }}
-{{- if compact $ranges }}
-{{- $_ := set $set "addresses" (list (dict "name" "default" "spec" (dict "addresses" (compact $ranges)))) }}
-{{- else if kindIs "slice" .Values.addresses }}
+{{- /* Only an empty list deletes the pool. Helm passes --set addresses=[] as a string. */}}
+{{- if has .Values.addresses (list list "[]") }}
 {{- $_ := set $set "addresses" list }}
+{{- else if compact $ranges }}
+{{- $_ := set $set "addresses" (list (dict "name" "default" "spec" (dict "addresses" (compact $ranges)))) }}
 {{- end }}
 {{- if kindIs "bool" .Values.dhcp }}
 {{- $_ := set $set "dhcp" (ternary (list (dict "name" "dhcp" "spec" (dict "dhcp" dict))) list .Values.dhcp) }}

@@ -65,10 +65,12 @@ func TestWhiteSpaceAroundRangesIsIgnored(t *testing.T) {
 	}
 }
 
-// An empty shell variable in --set addresses=$RANGE must not delete the pool.
+// An empty shell variable in --set addresses=$RANGE or addresses={$RANGE} must not delete the pool.
 func TestOnlyEmptyListDeletesShorthandPool(t *testing.T) {
 	t.Parallel()
-	for addresses, deletes := range map[string]bool{`[]`: true, `null`: false, `""`: false, `" , "`: false} {
+	for addresses, deletes := range map[string]bool{
+		`[]`: true, `"[]"`: true, `null`: false, `""`: false, `" , "`: false, `[""]`: false,
+	} {
 		flag := objectsFlag(t, "dhcp: true\naddresses: "+addresses)
 		if got := strings.Contains(flag, `"addresses": []`); got != deletes {
 			t.Errorf("addresses: %s deletes the pool: got %t, want %t", addresses, got, deletes)

@@ -16,10 +16,11 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// The lists that the shorthands add to.
+// The lists of pools and advertisements. The shorthands add to the first two.
 const (
-	Pools            = "ipAddressPools"
-	l2Advertisements = "l2Advertisements"
+	Pools             = "ipAddressPools"
+	l2Advertisements  = "l2Advertisements"
+	bgpAdvertisements = "bgpAdvertisements"
 )
 
 // shorthands returns the values whose entry stands for a pool and an L2Advertisement of the same name. Pools are
@@ -107,7 +108,7 @@ func (v Values) Deletes(list string, object metav1.Object, pools []*v1beta1.IPAd
 		return false
 	}
 	if pool, ok := object.(*v1beta1.IPAddressPool); ok {
-		return v.isSet(value) || v.covers(pool)
+		return v.isSet(value) || (v.covers(pool) && v.advertises())
 	}
 	if value != list && v.hasPoolMoved(value, object.GetName(), pools) {
 		return v.isSet(list) // the shorthand's advertisement has followed its pool into the lists
@@ -135,6 +136,12 @@ func (v Values) covers(pool *v1beta1.IPAddressPool) bool {
 		}
 	}
 	return len(remaining) == 0
+}
+
+// advertises reports whether the values define an advertisement. Without one, a pool that replaces another would not be
+// announced: the advertisements that stay name the old pool.
+func (v Values) advertises() bool {
+	return len(v.Objects(l2Advertisements)) > 0 || len(v[bgpAdvertisements]) > 0
 }
 
 // parseRanges skips invalid ranges, which assign no IPs.

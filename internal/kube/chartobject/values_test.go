@@ -79,6 +79,8 @@ func TestDeletes(t *testing.T) {
 		"moved with its name":         {addresses, pool("default", ranges) + l2, "l2/default"},
 		"moved without advertisement": {addresses, pool("default", ranges), ""},
 		"the same, and emptied":       {addresses, off + pool("default", ranges), ""},
+		"renamed, and not advertised": {addresses, pool("lan", ranges), ""},
+		"renamed for BGP":             {addresses, pool("lan", ranges) + "bgpAdvertisements: [{name: all}]", "pool/default"},
 		"moved to the shorthand":      {pool("lan", ranges) + l2, addresses, "pool/lan"},
 	} {
 		if got := deleted(t, parseYAML(t, tt.before), parseYAML(t, tt.after)); got != tt.want {
