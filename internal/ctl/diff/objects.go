@@ -5,10 +5,12 @@ package diff
 import (
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/manifest"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -30,7 +32,7 @@ type ObjectProblem struct {
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
 	Result    Result `json:"result"`
-	// Reason is that of the Valid condition. It is empty if the controller does not see the object.
+	// Reason is that of the Valid condition. It is empty if the problem is not reported there.
 	Reason  reason.Code `json:"reason,omitempty"`
 	Message string      `json:"message"`
 }
@@ -79,6 +81,29 @@ func objectProblems(namespace string, edits []manifest.Edit, before, after *Outc
 	for _, p := range after.objectProblems(namespace) {
 		if edited.Has(p.id()) || !known.Has(problemID{object: p.id(), reason: p.Reason}) {
 			problems = append(problems, p)
+		}
+	}
+	return append(problems, misspellings(edits, after)...)
+}
+
+// misspellings warns about the annotations and labels that have no effect on edited Nodes, and on edited Services that
+// Herald serves.
+func misspellings(edits []manifest.Edit, after *Outcome) (problems []ObjectProblem) {
+	served := after.Allocations()
+	for _, edit := range edits {
+		var misspelt []snapshot.Misspelt
+		switch obj := edit.Object.(type) {
+		case *corev1.Service:
+			if _, isServed := served[cluster.KeyOf(obj)]; isServed {
+				misspelt = snapshot.MisspeltAnnotations(obj.Annotations)
+			}
+		case *corev1.Node:
+			misspelt = snapshot.MisspeltOnNode(obj)
+		}
+		for _, m := range misspelt {
+			problems = append(problems, ObjectProblem{
+				Kind: edit.Kind, Namespace: edit.Namespace, Name: edit.Name, Result: Warning, Message: m.String(),
+			})
 		}
 	}
 	return problems

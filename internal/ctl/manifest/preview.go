@@ -90,12 +90,23 @@ type previewer struct {
 }
 
 // isIrrelevant reports whether an object cannot affect Herald. A mistyped kind in the core API group or in one of
-// Herald's is relevant. Without its group, an apiVersion names the core group.
+// Herald's is relevant, and so is a mistyped group. Without its group, an apiVersion names the core group.
 func (p *previewer) isIrrelevant(obj *unstructured.Unstructured) bool {
 	gvk := obj.GroupVersionKind()
 	groups := []string{corev1.GroupName, api.GroupMetalLB, api.GroupHerald}
 	isMistyped := slices.Contains(groups, gvk.Group) && !p.scheme.Recognizes(gvk)
-	return p.kinds[gvk] == nil && !isMistyped
+	return p.kinds[gvk] == nil && !isMistyped && p.meantGroup(gvk) == ""
+}
+
+// meantGroup returns the API group of one of Herald's kinds if gvk has a mistake for it, and otherwise "". Other
+// projects have kinds of the same names, such as Calico's BGPPeer.
+func (p *previewer) meantGroup(gvk schema.GroupVersionKind) string {
+	for known := range p.kinds {
+		if known.Kind == gvk.Kind && known.Group != gvk.Group && snapshot.ResemblesOwnDomain(gvk.Group) {
+			return known.Group
+		}
+	}
+	return ""
 }
 
 func (p *previewer) setNamespaces(objects []*unstructured.Unstructured) error {
@@ -152,6 +163,9 @@ type rejection struct{ error }
 // preview completes an Edit. It first does the API server's work itself, and then prefers the result of a dry run. That
 // is impossible in a namespace that does not exist yet.
 func (p *previewer) preview(ctx context.Context, edit *Edit, obj *unstructured.Unstructured, hasNamespace bool) error {
+	if group := p.meantGroup(obj.GroupVersionKind()); group != "" {
+		return rejection{fmt.Errorf("%s has no kind %s: use the API group %s", obj.GetAPIVersion(), edit.Kind, group)}
+	}
 	k := p.kinds[obj.GroupVersionKind()]
 	if k == nil {
 		return rejection{fmt.Errorf("%s has no kind %s", obj.GetAPIVersion(), obj.GetKind())}

@@ -89,7 +89,7 @@ func IsRelevantNodeAnnotation(name, value string) bool {
 func resemblesDrain(name, value string) bool {
 	domain, short, _ := strings.Cut(name, "/")
 	isTrue := strings.EqualFold(value, "true")
-	return isTrue && resemblesOwnDomain(domain) && resembles(short, shortName(api.AnnotationDrain))
+	return isTrue && ResemblesOwnDomain(domain) && resembles(short, shortName(api.AnnotationDrain))
 }
 
 func compareMisspelt(a, b Misspelt) int {
@@ -122,7 +122,7 @@ func nearestAnnotation(name string) string {
 		api.AnnotationLoadBalancerIPsLegacy, api.AnnotationAddressPoolLegacy, api.AnnotationAllowSharedIPLegacy,
 	}
 	domain, short, _ := strings.Cut(name, "/")
-	if slices.Contains(known, name) || !resemblesOwnDomain(domain) {
+	if slices.Contains(known, name) || !ResemblesOwnDomain(domain) {
 		return ""
 	}
 	for _, candidate := range known { // the legacy names come last, so they are never suggested
@@ -136,9 +136,9 @@ func nearestAnnotation(name string) string {
 // shortName returns the name of an annotation without its prefix.
 func shortName(name string) string { return name[strings.Index(name, "/")+1:] }
 
-// resemblesOwnDomain reports whether the prefix of an annotation is one of Herald's or MetalLB's, or a mistake for one,
-// such as metalb.io or metallb.org.
-func resemblesOwnDomain(domain string) bool {
+// ResemblesOwnDomain reports whether an annotation's prefix or an API group is one of Herald's or MetalLB's, or a
+// mistake for one, such as metalb.io or metallb.org.
+func ResemblesOwnDomain(domain string) bool {
 	project, _, _ := strings.Cut(domain, ".")
 	for _, prefix := range []string{api.Prefix, api.PrefixLegacy, api.GroupHerald + "/"} {
 		own := strings.TrimSuffix(prefix, "/")
