@@ -70,7 +70,7 @@ func explainServiceCommand(s *source) *cobra.Command {
 
 // explainService explains the Service with a name, or all that have an IP. No name of a Service is a valid IP.
 func explainService(cmd *cobra.Command, s *source, nameOrIP string) error {
-	if ip, err := netip.ParseAddr(nameOrIP); err == nil {
+	if ip, ok := parseIP(nameOrIP); ok {
 		return explainIP(cmd, s, ip.Unmap())
 	}
 	key, err := s.serviceKey(nameOrIP)
@@ -82,6 +82,18 @@ func explainService(cmd *cobra.Command, s *source, nameOrIP string) error {
 		return err
 	}
 	return explainKey(cmd, s, ctl.NewView(c), key)
+}
+
+// parseIP accepts an IP alone, with a port, or as a /32 or /128.
+func parseIP(text string) (netip.Addr, bool) {
+	if withPort, err := netip.ParseAddrPort(text); err == nil {
+		return withPort.Addr(), true
+	}
+	if prefix, err := netip.ParsePrefix(text); err == nil && prefix.IsSingleIP() {
+		return prefix.Addr(), true
+	}
+	ip, err := netip.ParseAddr(text)
+	return ip, err == nil
 }
 
 // explainIP explains the Service that has an IP. It names several that share it, and explains the first few.
