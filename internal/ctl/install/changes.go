@@ -71,17 +71,6 @@ func objectOf(defined *unstructured.Unstructured, list snapshot.List) (snapshot.
 	return object, json.Unmarshal(encoded, object)
 }
 
-// unlistedRanges returns the ranges of the pools that the values neither define nor delete.
-func (l chartLists) unlistedRanges(live *cluster.State) (ranges []poolRange) {
-	for _, pool := range live.Pools {
-		if !l.Defines(chartobject.Pools, pool.Name) && !l.Deletes(chartobject.Pools, pool, live.Pools) {
-			more, _ := parseRanges(pool.Spec.Addresses, false) // an invalid pool assigns no IPs
-			ranges = append(ranges, more...)
-		}
-	}
-	return ranges
-}
-
 // checkDeletions warns about pools, advertisements and peers that earlier values defined, and that the new ones delete.
 func (l chartLists) checkDeletions(live *cluster.State) preflight.Result {
 	var deleted []string

@@ -289,22 +289,6 @@ func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
 	return preflight.Pass("%d of %d are eligible for load balancing", eligible, len(inv.nodes.Items))
 }
 
-// checkOverlap fails if a range in the values shares an IP with another one, or with a range of an existing pool.
-func checkOverlap(ranges, existing []poolRange) preflight.Result {
-	for i, a := range ranges {
-		for _, b := range slices.Concat(existing, ranges[:i]) {
-			if a.Contains(b.From) || b.Contains(a.From) {
-				return preflight.Result{
-					Severity: preflight.Failure,
-					Message:  fmt.Sprintf("%s overlaps %s", a.Range, b.Range),
-					Fix:      "List each IP once. --addresses creates a pool in addition to your other pools.",
-				}
-			}
-		}
-	}
-	return preflight.Pass("no overlap")
-}
-
 // checkRestart warns about BGPPeers without graceful restart. Their routers drop a node's routes while its speaker
 // restarts, which can break established connections.
 func (inv *inventory) checkRestart() preflight.Result {

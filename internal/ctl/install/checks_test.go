@@ -72,7 +72,6 @@ func TestChecks(t *testing.T) {
 	w := defaultWorkloads(t)
 	herald := &inventory{}
 	herald.daemonSets.Items = append(herald.daemonSets.Items, w.speaker)
-	ranges, _ := parseRanges([]string{"192.0.2.0/28", "192.0.2.16/28"}, true)
 	tag := charts.Build{}.Tag()
 	for i, tc := range []struct {
 		want string
@@ -106,9 +105,6 @@ func TestChecks(t *testing.T) {
 		{"ok: found no", inventoryOf(t, "service", service).checkOthers("example.com/lb", true)},
 		{"ok: found no", inRange.checkOthers("", true)},
 		{"warning: not Ready: a", inventoryOf(t, "node", "{metadata: {name: a}, status: {conditions: [{type: Ready, status: Unknown}]}}").checkNodes(false)},
-		{"ok: no overlap", checkOverlap(ranges, nil)},
-		{"failed: overlaps", checkOverlap(ranges[:1], ranges)},
-		{"failed: overlaps", checkOverlap([]poolRange{ranges[0], ranges[1], ranges[0]}, nil)},
 		{"failed: label", excluded.checkNodes(false)},
 		{"ok: 1 of 1", excluded.checkNodes(true)},
 		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}, spec: {holdTime: 9s}}").checkRestart()},

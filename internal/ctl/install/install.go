@@ -147,7 +147,7 @@ func (in *Installer) checkCluster(ctx context.Context, p *Plan) {
 		in.report(valuesCheck, preflight.Result{Severity: preflight.Warning, Message: warning})
 	}
 	if len(p.ranges) > 0 {
-		in.report(rangesCheck, checkOverlap(p.ranges, p.workloads.lists.unlistedRanges(p.live)))
+		in.report(rangesCheck, p.workloads.lists.checkOverlap(p.live))
 	}
 	if p.workloads.hasSpeakers() {
 		in.report(nodesCheck, in.checkNodes(ctx, p))

@@ -55,9 +55,9 @@ func IsCurrent(stored, want metav1.Object) bool {
 	return stored.GetLabels()[api.LabelChartValueHash] == want.GetLabels()[api.LabelChartValueHash]
 }
 
-// createdFor returns the value for which the controller created an object, or "" if there is none. A user's copy has
+// CreatedFor returns the value for which the controller created an object, or "" if there is none. A user's copy has
 // none: it has the labels of the original, but another name.
-func createdFor(object metav1.Object) string {
+func CreatedFor(object metav1.Object) string {
 	labels := object.GetLabels()
 	isOriginal := strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName()))
 	if labels[LabelManagedBy] != Manager || !isOriginal {

@@ -103,7 +103,7 @@ func (v Values) isSet(value string) bool {
 
 // Deletes reports whether a stored object of a list's kind must be deleted. pools are the stored pools.
 func (v Values) Deletes(list string, object metav1.Object, pools []*v1beta1.IPAddressPool) bool {
-	value := createdFor(object)
+	value := CreatedFor(object)
 	if !slices.Contains(valuesFor(list), value) || v.Defines(list, object.GetName()) {
 		return false
 	}
