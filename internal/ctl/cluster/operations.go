@@ -24,7 +24,7 @@ func (r *reader) readLeader() {
 	}
 	holder, _, _ := strings.Cut(ptr.Deref(lease.Spec.HolderIdentity, ""), "_") // the Pod's name, then a random suffix
 	leads := func(p *corev1.Pod) bool { return p.Name == holder && !outlivedLease(p, &lease.Spec) }
-	if podsUnknown := len(c.Pods) == 0; podsUnknown || slices.ContainsFunc(c.HeraldPods, leads) {
+	if podsUnknown := len(c.Pods) == 0 && !c.Absent; podsUnknown || slices.ContainsFunc(c.HeraldPods, leads) {
 		c.Leader = holder
 	}
 	c.Leaderless = c.Leader == ""

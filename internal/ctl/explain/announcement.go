@@ -129,6 +129,9 @@ func (e partExplanation) l2WithoutOwner() announcement {
 	group, hasGroup := e.view.Announce.Group(e.part.ID)
 	hasNodeIP := hasGroup && group.HasNodeIP
 	switch {
+	case why.Code == "" && e.view.Cluster.Absent:
+		e.advise("Herald has no Pods: run heraldctl install, or set --herald-namespace.")
+		return announcement{}
 	case why.Code == "":
 		e.advise("If this persists for more than a few seconds, check the speaker logs.")
 		return announcement{}
