@@ -31,7 +31,7 @@ func (a access) grant(ctx context.Context) error {
 
 // revoke deletes the objects, because resetting the lab would leave the ClusterRoleBinding behind.
 func (a access) revoke() error {
-	ctx, cancel := context.WithTimeout(context.Background(), revokeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), revokeTimeout) //nolint:forbidigo // also after Ctrl-C
 	defer cancel()
 	_, _, err := a.lab.Kubectl(ctx, bytes.NewReader(a.manifest), "delete", "--ignore-not-found", "-f", "-")
 	return err

@@ -6,8 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -75,7 +74,7 @@ metadata: {name: unmatched}, spec: {type: LoadBalancer, loadBalancerIP: 192.0.2.
 func (c *cluster) breakWebhook(t *testing.T, ns, service string) (repair func()) {
 	t.Helper()
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
-	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	c.createObject(t, validatingWebhooks, "", fmt.Sprintf(`
