@@ -4,12 +4,15 @@ package api
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -32,15 +35,16 @@ func TestWebhookDown(t *testing.T) {
 	for i := range dryRunThreshold {
 		c.must(t, c.createLoadBalancer(t.Context(), "shop", fmt.Sprint("early-", i)))
 	}
-	repair := c.breakWebhook(t, "shop", "early-0")
+	webhook := &failingWebhook{written: map[string]bool{}}
+	repair := c.installWebhook(t, webhook, "shop", "early-0")
 	c.createPool(t, "main", "192.0.2.0/24")
 	c.start(t)
-	eventually(t, "all assignments are in flight", func(ctx context.Context) error {
-		journal, err := c.journaledWrites(ctx)
-		if n := strings.Count(journal, "\n"); err == nil && n != dryRunThreshold {
-			return fmt.Errorf("the journal has %d writes", n)
+	// The journal cannot show this: it also lists the writes of a batch for which there was no time.
+	eventually(t, "all assignments are in flight", func(context.Context) error {
+		if n := webhook.writtenServices(); n != dryRunThreshold {
+			return fmt.Errorf("%d have been sent", n)
 		}
-		return err
+		return nil
 	})
 
 	c.must(t, c.createLoadBalancer(t.Context(), "shop", "late"))
@@ -69,26 +73,52 @@ metadata: {name: unmatched}, spec: {type: LoadBalancer, loadBalancerIP: 192.0.2.
 	})
 }
 
-// breakWebhook installs a webhook on the status of a namespace's Services, with a certificate that the API server does
-// not trust. It returns when writes to the given Service fail.
-func (c *cluster) breakWebhook(t *testing.T, ns, service string) (repair func()) {
+// failingWebhook answers every request with a server error.
+type failingWebhook struct {
+	mu      sync.Mutex      // guards written
+	written map[string]bool // the names in the requests that were not dry runs
+}
+
+func (h *failingWebhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var review struct {
+		Request struct {
+			Name   string
+			DryRun bool
+		}
+	}
+	if json.NewDecoder(r.Body).Decode(&review) == nil && !review.Request.DryRun {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.written[review.Request.Name] = true
+	}
+	w.WriteHeader(http.StatusServiceUnavailable)
+}
+
+func (h *failingWebhook) writtenServices() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.written)
+}
+
+// installWebhook installs a webhook on the status of a namespace's Services. It returns when writes to the given
+// Service fail.
+func (c *cluster) installWebhook(t *testing.T, webhook *failingWebhook, ns, service string) (repair func()) {
 	t.Helper()
-	server := httptest.NewUnstartedServer(http.NotFoundHandler())
-	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
-	server.StartTLS()
+	server := httptest.NewTLSServer(webhook)
 	t.Cleanup(server.Close)
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	c.createObject(t, validatingWebhooks, "", fmt.Sprintf(`
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata: {name: down}
 webhooks:
 - name: down.example.com
-  clientConfig: {url: %q}
+  clientConfig: {url: %q, caBundle: %q}
   rules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [services/status]}]
   namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: %s}}
   failurePolicy: Fail
   sideEffects: None
-  admissionReviewVersions: [v1]`, server.URL, ns))
+  admissionReviewVersions: [v1]`, server.URL, base64.StdEncoding.EncodeToString(certificate), ns))
 	repair = func() {
 		ctx := context.WithoutCancel(t.Context())
 		err := c.objects.Resource(validatingWebhooks).Delete(ctx, "down", metav1.DeleteOptions{})
