@@ -108,6 +108,9 @@ func parseRange(text string) (model.Range, error) {
 func splitList(value any) (items []string) {
 	switch value := value.(type) {
 	case string:
+		if value == "[]" { // from --set addresses=[], which the chart takes for an empty list
+			return nil
+		}
 		return slices.DeleteFunc(strings.Split(value, ","), func(s string) bool { return strings.TrimSpace(s) == "" })
 	case []any:
 		for _, item := range value {
