@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package table has an immutable sorted map. Its versions share what they have in common, so a new version, and the
+// difference between two versions, cost about log n for each entry that has changed.
+//
+// Tables connect the stages of the controller and of the speaker. Each stage keeps the last table that it has
+// processed, and handles the difference (docs/development/design.md#planning-only-what-changed):
+//
+//	for change := range current.Since(s.last) { ... }
+//	s.last = current
+//
+// A stage that skips versions loses nothing, and goroutines share a table without a lock.
+package table
+
+import (
+	"encoding/json"
+	"iter"
+	"slices"
+)
+
+// Key is a key of a Map.
+type Key[K any] interface {
+	comparable
+	Compare(K) int
+}
+
+// Map is an immutable map that is sorted by key. The zero value is empty. The zero V stands for no entry. V is usually
+// a pointer, whose target must not change.
+type Map[K Key[K], V comparable] struct {
+	root *node[K, V]
+	size int
+}
+
+// Change is a key whose value differs between two versions of a Map.
+type Change[K, V any] struct {
+	Key K
+	// Before is zero if the entry is new, and After if it was deleted.
+	Before, After V
+}
+
+// Of returns a Map with the given entries.
+func Of[K Key[K], V comparable](entries map[K]V) Map[K, V] {
+	var none V
+	nodes := make([]*node[K, V], 0, len(entries))
+	for key, value := range entries { // sorted below
+		if value != none {
+			nodes = append(nodes, &node[K, V]{key: key, value: value, priority: priorityOf(key)})
+		}
+	}
+	slices.SortFunc(nodes, func(a, b *node[K, V]) int { return a.key.Compare(b.key) })
+	return Map[K, V]{root: link(nodes), size: len(nodes)}
+}
+
+// Len returns the number of entries.
+func (m Map[K, V]) Len() int { return m.size }
+
+// Get returns the value of a key, or the zero V.
+func (m Map[K, V]) Get(key K) (value V) {
+	for n := m.root; n != nil; {
+		switch order := key.Compare(n.key); {
+		case order < 0:
+			n = n.left
+		case order > 0:
+			n = n.right
+		default:
+			return n.value
+		}
+	}
+	return value
+}
+
+// Floor returns the last entry whose key is not above the given one. The value is zero if there is none.
+func (m Map[K, V]) Floor(key K) (found K, value V) {
+	for n := m.root; n != nil; {
+		if n.key.Compare(key) > 0 {
+			n = n.left
+			continue
+		}
+		found, value = n.key, n.value
+		n = n.right
+	}
+	return found, value
+}
+
+// With returns a Map in which key has this value. The zero V deletes the entry. If that changes nothing, the result
+// is equal to m in the sense of ==.
+func (m Map[K, V]) With(key K, value V) Map[K, V] {
+	var none V
+	switch before := m.Get(key); {
+	case before == value:
+		return m
+	case value == none:
+		return Map[K, V]{root: m.root.remove(key), size: m.size - 1}
+	case before == none:
+		m.size++
+	}
+	m.root = m.root.set(key, value, priorityOf(key))
+	return m
+}
+
+// WithAll is With for several keys.
+func (m Map[K, V]) WithAll(entries map[K]V) Map[K, V] {
+	if m.size == 0 {
+		return Of(entries)
+	}
+	for key, value := range entries { // the order does not affect the result
+		m = m.With(key, value)
+	}
+	return m
+}
+
+// Like returns a Map with the entries of other. It keeps the values of m that are equal to theirs, so its difference
+// from m has only real changes.
+func (m Map[K, V]) Like(other Map[K, V], equal func(a, b V) bool) Map[K, V] {
+	if m.size == 0 {
+		return other
+	}
+	var none V
+	result := m
+	for c := range other.Since(m) {
+		if c.Before == none || c.After == none || !equal(c.Before, c.After) {
+			result = result.With(c.Key, c.After)
+		}
+	}
+	return result
+}
+
+// All yields the entries in the order of their keys.
+func (m Map[K, V]) All() iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { m.root.walk(yield) }
+}
+
+// Keys yields the keys in order.
+func (m Map[K, V]) Keys() iter.Seq[K] {
+	return func(yield func(K) bool) { m.root.walk(func(key K, _ V) bool { return yield(key) }) }
+}
+
+// Values yields the values in the order of their keys.
+func (m Map[K, V]) Values() iter.Seq[V] {
+	return func(yield func(V) bool) { m.root.walk(func(_ K, value V) bool { return yield(value) }) }
+}
+
+// Since yields the entries that differ from those of old, in the order of their keys. Values are compared with ==.
+func (m Map[K, V]) Since(old Map[K, V]) iter.Seq[Change[K, V]] {
+	return func(yield func(Change[K, V]) bool) { diff(old.root, m.root, yield) }
+}
+
+// MarshalJSON implements json.Marshaler. It lists the values.
+func (m Map[K, V]) MarshalJSON() ([]byte, error) {
+	return json.Marshal(slices.AppendSeq(make([]V, 0, m.size), m.Values()))
+}
