@@ -43,14 +43,14 @@ func Partition(all []Announcement, keep func(netip.Addr) bool) (kept []Announcem
 
 // planBGP fills in r.BGP and r.TerminatingBGP. Unlike with ARP, any number of nodes may announce a VIP, so no node
 // depends on another.
-func (r *Result) planBGP() {
+func (r *Result) planBGP(services []*model.Service) {
 	ads := r.BGPAdvertisementsOn(r.Self)
 	if len(ads) == 0 {
 		return
 	}
-	r.BGP = make([]Announcement, 0, len(r.snapshot.Services))
-	for i := range r.snapshot.Services {
-		if svc := &r.snapshot.Services[i]; servesOn(svc, r.Self) {
+	r.BGP = make([]Announcement, 0, len(services))
+	for _, svc := range services {
+		if servesOn(svc, r.Self) {
 			r.BGP = r.appendAnnouncements(r.BGP, svc, r.Self, ads)
 		} else if svc.HealthPort != 0 {
 			r.addTerminating(svc, ads)

@@ -89,3 +89,27 @@ func (p *Pin) AllowsNamespace(ns Namespace) bool {
 	}
 	return slices.Contains(p.Namespaces, ns.Name) || MatchesAny(p.NamespaceSelectors, ns.Labels)
 }
+
+// SelectedNodeLabels returns the keys of the labels that the node selectors of advertisements and peers depend on.
+func (s *Snapshot) SelectedNodeLabels() map[string]bool {
+	var selectors []Selector
+	for i := range s.L2Advertisements {
+		selectors = append(selectors, s.L2Advertisements[i].NodeSelectors...)
+		for _, p := range s.L2Advertisements[i].Preferred {
+			selectors = append(selectors, p.Selector)
+		}
+	}
+	for i := range s.BGPAdvertisements {
+		selectors = append(selectors, s.BGPAdvertisements[i].NodeSelectors...)
+	}
+	for i := range s.Peers {
+		selectors = append(selectors, s.Peers[i].NodeSelectors...)
+	}
+	keys := map[string]bool{}
+	for _, selector := range selectors {
+		for _, r := range selector.Requirements {
+			keys[r.Key] = true
+		}
+	}
+	return keys
+}

@@ -15,6 +15,7 @@ package table
 import (
 	"encoding/json"
 	"iter"
+	"reflect"
 	"slices"
 )
 
@@ -143,6 +144,20 @@ func (m Map[K, V]) Values() iter.Seq[V] {
 // Since yields the entries that differ from those of old, in the order of their keys. Values are compared with ==.
 func (m Map[K, V]) Since(old Map[K, V]) iter.Seq[Change[K, V]] {
 	return func(yield func(Change[K, V]) bool) { diff(old.root, m.root, yield) }
+}
+
+// Differing returns the keys whose values are not deeply equal to those in other. It visits all entries.
+func (m Map[K, V]) Differing(other Map[K, V]) (keys []K) {
+	// One call compares what many values share only once. Equal keys give two trees the same shape.
+	if reflect.DeepEqual(m, other) {
+		return nil
+	}
+	for c := range m.Since(other) {
+		if !reflect.DeepEqual(c.Before, c.After) {
+			keys = append(keys, c.Key)
+		}
+	}
+	return keys
 }
 
 // MarshalJSON implements json.Marshaler. It lists the values.

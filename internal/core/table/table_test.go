@@ -112,6 +112,18 @@ func TestUnchangedMapIsTheSame(t *testing.T) {
 	}
 }
 
+func TestDiffering(t *testing.T) {
+	t.Parallel()
+	m := table.Of(map[key]*int{1: new(10), 2: new(20), 3: new(30)})
+	if got := m.Differing(m.With(1, new(10))); got != nil {
+		t.Errorf("a copy differs at %v", got)
+	}
+	other := table.Of(map[key]*int{1: new(10), 2: new(21), 4: new(40)})
+	if got, want := m.Differing(other), []key{2, 3, 4}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // countedKey counts its comparisons.
 type countedKey struct {
 	n           int

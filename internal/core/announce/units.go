@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package announce
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
+	"github.com/heraldlb/herald/internal/core/table"
+)
+
+// Units is a plan that is updated one unit at a time. A unit is a set of Services that are connected through shared
+// IPs, and usually has just one. Nothing else couples Services, so the plans of all units add up to the full Plan.
+//
+// A Units is immutable: other goroutines may read it, and compare its tables with those of an earlier one. Calls of
+// Update must not overlap. A Units that has only Self is ready for its first Update.
+type Units struct {
+	// Self is the node that the plan is for, as in Result.
+	Self model.NodeName
+	// Config and Services are the arguments of the last Update.
+	Config   *model.Snapshot `json:"-"`
+	Services model.Services  `json:"-"`
+
+	// Groups has Result.Groups of all units, by their keys.
+	Groups table.Map[netip.Addr, *Group]
+	// VIPs has the IPs that concern Self.
+	VIPs table.Map[netip.Addr, *VIP]
+	// ByService and ByIP have the Result for Of and At. An entry changes whenever its unit is planned.
+	ByService table.Map[model.ServiceKey, *Result] `json:"-"`
+	ByIP      table.Map[netip.Addr, *Result]       `json:"-"`
+
+	// base is the plan of Config without Services. All Results share its selection, and so their lists of candidates.
+	base *Result
+}
+
+// VIP is what a plan means for one IP on the node Self.
+type VIP struct {
+	IP netip.Addr
+	// Local means that Self may own the VIP, or advertises it. HealthPort is then that of Result.LocalVIPs.
+	Local      bool
+	HealthPort uint16 `json:",omitempty"`
+	// LastResort means that the VIP is among Result.LastResortVIPs.
+	LastResort bool `json:",omitempty"`
+	// BGP and TerminatingBGP are the VIP's entries in the fields of Result with these names.
+	BGP            []Announcement `json:",omitempty"`
+	TerminatingBGP []Announcement `json:",omitempty"`
+}
+
+// Of returns the Result that has the unit of a Service, or one without Services. It may also have outdated versions of
+// other units, so ask it only about this Service, and about those that share its IPs.
+func (u *Units) Of(key model.ServiceKey) *Result { return u.orBase(u.ByService.Get(key)) }
+
+// At is Of for the Services that have an IP.
+func (u *Units) At(ip netip.Addr) *Result { return u.orBase(u.ByIP.Get(ip)) }
+
+func (u *Units) orBase(r *Result) *Result {
+	if r == nil {
+		return u.base
+	}
+	return r
+}
+
+// HasService reports whether the plan has a Service.
+func (u *Units) HasService(key model.ServiceKey) bool { return u.Services.Get(key) != nil }
+
+// ServicesAt returns the Services that have an IP.
+func (u *Units) ServicesAt(ip netip.Addr) []*model.Service { return u.At(ip).ServicesAt(ip) }
+
+// Update returns the plan for the given Services. It plans the units of those that differ from u.Services, or all if
+// config is not the same pointer as u.Config. config must have no Services, and must not change.
+func (u *Units) Update(config *model.Snapshot, services model.Services) *Units {
+	next := *u
+	if config != u.Config {
+		next = Units{Self: u.Self, Config: config, base: new(Plan(config, u.Self))}
+	}
+	if services != next.Services {
+		affected := next.affectedBy(services)
+		next.Services = services
+		next.replan(affected)
+	}
+	return &next
+}
+
+// Differences names the Services, groups and VIPs that are not the same in two plans.
+func (u *Units) Differences(other *Units) []string {
+	var names []string
+	if !reflect.DeepEqual(u.Config, other.Config) {
+		names = append(names, "the configuration")
+	}
+	return slices.Concat(names,
+		prose.Strings(u.Services.Differing(other.Services)),
+		prose.Strings(u.Groups.Differing(other.Groups)),
+		prose.Strings(u.VIPs.Differing(other.VIPs)))
+}
+
+// extent is a set of whole units: their Services and IPs, before and after a change.
+type extent struct {
+	services map[model.ServiceKey]bool
+	ips      map[netip.Addr]bool
+}
+
+// affectedBy returns the units that the changed Services were in, or are in now.
+func (u *Units) affectedBy(services model.Services) extent {
+	e := extent{services: map[model.ServiceKey]bool{}, ips: map[netip.Addr]bool{}}
+	var queue []netip.Addr
+	for c := range services.Since(u.Services) {
+		e.services[c.Key] = true
+		for _, svc := range []*model.Service{c.Before, c.After} {
+			if svc != nil {
+				queue = append(queue, svc.Assigned...)
+			}
+		}
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		ip := queue[0]
+		if e.ips[ip] {
+			continue
+		}
+		e.ips[ip] = true
+		for _, sharer := range u.ServicesAt(ip) {
+			if !e.services[sharer.Key] {
+				e.services[sharer.Key] = true
+				queue = append(queue, sharer.Assigned...)
+			}
+		}
+	}
+	return e
+}
+
+// replan plans some units together, and replaces their entries in all tables.
+func (u *Units) replan(e extent) {
+	services := make([]*model.Service, 0, len(e.services))
+	for key := range e.services { // sorted below
+		if svc := u.Services.Get(key); svc != nil {
+			services = append(services, svc)
+		}
+	}
+	slices.SortFunc(services, (*model.Service).CompareAge)
+	r := u.base.with(services)
+
+	groups := make(map[netip.Addr]*Group, len(r.Groups))
+	for i := range r.Groups {
+		groups[r.Groups[i].Key] = &r.Groups[i]
+	}
+	u.Groups = replaced(u.Groups, e.ips, groups)
+	u.VIPs = replaced(u.VIPs, e.ips, r.vips())
+	u.ByService = pointedAt(u.ByService, e.services, r, r.HasService)
+	u.ByIP = pointedAt(u.ByIP, e.ips, r, func(ip netip.Addr) bool { return r.users[ip] != nil })
+}
+
+// replaced returns a table in which the given IPs have the values in entries, or none. It keeps a value that is equal,
+// so that the next stage does not see a change.
+func replaced[V any](
+	t table.Map[netip.Addr, *V], ips map[netip.Addr]bool, entries map[netip.Addr]*V,
+) table.Map[netip.Addr, *V] {
+	if t.Len() == 0 {
+		return table.Of(entries)
+	}
+	for ip := range ips { // in any order
+		if !reflect.DeepEqual(t.Get(ip), entries[ip]) {
+			t = t.With(ip, entries[ip])
+		}
+	}
+	return t
+}
+
+// pointedAt returns a table in which the given keys point at r if it has them, and are deleted otherwise.
+func pointedAt[K table.Key[K]](
+	t table.Map[K, *Result], keys map[K]bool, r *Result, has func(K) bool,
+) table.Map[K, *Result] {
+	entries := make(map[K]*Result, len(keys))
+	for key := range keys { // in any order
+		entries[key] = nil
+		if has(key) {
+			entries[key] = r
+		}
+	}
+	return t.WithAll(entries)
+}
+
+// with returns the plan of some whole units. r is the plan without Services.
+func (r *Result) with(services []*model.Service) *Result {
+	hosts := map[netip.Addr][]model.NodeName{}
+	for _, svc := range services {
+		for _, ip := range svc.Assigned {
+			if nodes := r.hosts[ip]; nodes != nil {
+				hosts[ip] = nodes
+			}
+		}
+	}
+	for _, svc := range services {
+		svc.CorrectHosts(hosts)
+	}
+	unit := &Result{Self: r.Self, snapshot: r.snapshot, selection: r.selection, allBGPAds: r.allBGPAds, hosts: hosts}
+	unit.planServices(services)
+	return unit
+}
+
+// vips returns the entries of Units.VIPs.
+func (r *Result) vips() map[netip.Addr]*VIP {
+	vips := map[netip.Addr]*VIP{}
+	if r.Self == "" {
+		return vips
+	}
+	entry := func(ip netip.Addr) *VIP {
+		if vips[ip] == nil {
+			vips[ip] = &VIP{IP: ip}
+		}
+		return vips[ip]
+	}
+	for ip, port := range r.LocalVIPs() { // in any order
+		entry(ip).Local = true
+		entry(ip).HealthPort = port
+	}
+	for ip := range r.LastResortVIPs() { // in any order
+		entry(ip).LastResort = true
+	}
+	for _, a := range r.BGP {
+		vip := entry(a.Address)
+		vip.BGP = append(vip.BGP, a)
+	}
+	for _, a := range r.TerminatingBGP {
+		vip := entry(a.Address)
+		vip.TerminatingBGP = append(vip.TerminatingBGP, a)
+	}
+	return vips
+}
