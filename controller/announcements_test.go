@@ -99,8 +99,7 @@ func (s *announceFixture) answers(node string) {
 func (s *announceFixture) after(d time.Duration) []string {
 	s.t.Helper()
 	s.now = s.now.Add(d)
-	s.a.converter = snapshot.Converter{} // unlike a cache, the tests modify objects in place
-	s.a.changes = changeTracker{}
+	s.a.changes = changeTracker{} // unlike a cache, the tests modify objects in place
 	writes, again := s.a.decide(s.objs, s.now)
 	s.again = again
 	var out []string

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,13 +19,12 @@ import (
 
 // savingCluster converts and encodes a cluster as a speaker does.
 type savingCluster struct {
-	objs      snapshot.Objects
-	converter snapshot.Converter
-	encoder   encoder
+	objs    snapshot.Objects
+	encoder encoder
 }
 
 func (c *savingCluster) input() planInput {
-	snap, _, _ := c.converter.Build(c.objs, snapshot.Options{Namespace: worldNamespace}, time.Unix(0, 0))
+	snap, _ := snapshot.Build(c.objs, snapshot.Options{Namespace: worldNamespace})
 	return planInput{Node: "node1", Snapshot: &snap}
 }
 

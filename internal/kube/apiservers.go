@@ -63,8 +63,8 @@ func APIServerEndpoints() client.ObjectKey {
 	return client.ObjectKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}
 }
 
-// IsAPIServerEndpoints reports whether slice is the EndpointSlice that APIServerEndpoints names.
-func IsAPIServerEndpoints(slice client.Object) bool {
+// isAPIServerEndpoints reports whether slice is the EndpointSlice that APIServerEndpoints names.
+func isAPIServerEndpoints(slice client.Object) bool {
 	return client.ObjectKeyFromObject(slice) == APIServerEndpoints()
 }
 

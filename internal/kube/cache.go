@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -29,43 +29,25 @@ import (
 // if a kind has not synced yet, or if its CRD is missing. A reconciler can then fall back on a saved plan, or report
 // the missing CRD.
 //
-// Only the kinds in cache.Options.ByObject are cached. Reading any other kind is an error.
+// Only the kinds in cache.Options.ByObject are cached. Reading any other kind is an error. The kinds that have objects
+// for each Service are kept in tables (tablestore.go), and the others in informers.
 type Cache struct {
 	cache.Cache
 
 	config  *rest.Config
 	options cache.Options
-	// apiReader reads from the API server directly.
+	// apiClient fills the tables, and apiReader tells whether the cache has caught up. Both ask the API server.
+	apiClient client.WithWatch
 	apiReader client.Reader
 	log       *slog.Logger
 	kinds     map[schema.GroupVersionKind]*cachedKind
-	// hasInformers is closed when addInformers has set the informer of each kind.
+	// hasInformers is closed when addInformers has set the informer or the table of each kind.
 	hasInformers chan struct{}
 
 	mu sync.Mutex // guards subscribers
 	// subscribers are called when the result of a List changes without an event; see Source.
 	subscribers []func()
 }
-
-// cachedKind is the state of one kind in a Cache.
-type cachedKind struct {
-	gvk       schema.GroupVersionKind
-	selection cache.ByObject
-	informer  toolscache.SharedIndexInformer
-	// listError is the error from the most recent list request, or nil.
-	listError atomic.Pointer[error]
-	// missing means that the API server does not know the kind.
-	missing atomic.Bool
-	// connecting means that the informer is waiting for the API server to accept its watch.
-	connecting atomic.Bool
-	written    lastWrite
-	// tombstones keeps deleted objects in List results until it is clear that they did not disappear along with their
-	// CRD. It is nil except for the kinds in keepTombstones.
-	tombstones *tombstones
-}
-
-// String returns the kind as users write it, such as BGPPeer.metallb.io.
-func (k *cachedKind) String() string { return k.gvk.GroupKind().String() }
 
 // newCache creates a cache without informers; see addInformers. options must have a scheme and a mapper.
 func newCache(cfg *rest.Config, options cache.Options, log *slog.Logger) (*Cache, error) {
@@ -81,7 +63,7 @@ func newCache(cfg *rest.Config, options cache.Options, log *slog.Logger) (*Cache
 		c.kinds[gvk] = &cachedKind{gvk: gvk, selection: selection}
 	}
 	var err error
-	c.apiReader, err = client.New(cfg, client.Options{
+	c.apiClient, err = client.NewWithWatch(cfg, client.Options{
 		HTTPClient: options.HTTPClient,
 		Scheme:     options.Scheme,
 		Mapper:     options.Mapper,
@@ -89,6 +71,7 @@ func newCache(cfg *rest.Config, options cache.Options, log *slog.Logger) (*Cache
 	if err != nil {
 		return nil, err
 	}
+	c.apiReader = c.apiClient
 	options.NewInformer = c.newInformer
 	if c.Cache, err = cache.New(cfg, options); err != nil {
 		return nil, err
@@ -133,28 +116,30 @@ func (c *Cache) awaitInformers(ctx context.Context) bool {
 func (c *Cache) hasSynced(kind *cachedKind) bool {
 	select {
 	case <-c.hasInformers:
-		return kind.informer.HasSynced()
+		return kind.hasSynced()
 	default:
 		return false
 	}
 }
 
-// addInformer creates the informer of a kind, with the handlers that the Cache itself needs.
+// addInformer creates the table or the informer of a kind, with the handlers that the Cache itself needs.
 func (c *Cache) addInformer(ctx context.Context, obj client.Object) error {
-	informer, err := c.GetInformer(ctx, obj, cache.BlockUntilSynced(false))
-	if err != nil {
+	kind := c.kinds[KindOf(obj, c.options.Scheme)]
+	if kind.table = newTableStore(obj, kind.selection.Transform, c.notify); kind.table != nil {
+		lw := c.listWatch(kind, clientListWatch(c.apiClient, obj, kind.selection))
+		kind.reflector = toolscache.NewReflector(lw, blank(obj), kind.table, 0)
+	} else if _, err := c.GetInformer(ctx, obj, cache.BlockUntilSynced(false)); err != nil {
 		return err
 	}
-	if kind := c.kinds[KindOf(obj, c.options.Scheme)]; kind.tombstones != nil {
-		if _, err := informer.AddEventHandler(kind.tombstones); err != nil {
+	if kind.tombstones != nil {
+		if _, err := kind.informer.AddEventHandler(kind.tombstones); err != nil {
 			return err
 		}
 	}
 	if _, isCustom := obj.(interface{ GetDecodeErrors() api.DecodeErrors }); !isCustom {
 		return nil
 	}
-	_, err = informer.AddEventHandler(onContentChange(c.logDecodeErrors))
-	return err
+	return kind.onChange(func(key client.ObjectKey) { c.logDecodeErrors(kind.get(key)) })
 }
 
 // newInformer implements cache.Options.NewInformer.
@@ -168,10 +153,14 @@ func (c *Cache) newInformer(
 	if err != nil {
 		panic(fmt.Sprintf("kube: %T is watched, but has no entry in the cache's Selection", obj))
 	}
-	onListResult := func(err error) { c.noteList(kind, err) }
-	watch := listWatch(toolscache.ToListerWatcherWithContext(lw), &kind.connecting, onListResult)
+	watch := c.listWatch(kind, toolscache.ToListerWatcherWithContext(lw))
 	kind.informer = toolscache.NewSharedIndexInformer(watch, obj, resync, indexers)
 	return kind.informer
+}
+
+// listWatch wraps the ListerWatcher of a kind, so that the Cache knows how its requests fare.
+func (c *Cache) listWatch(kind *cachedKind, lw toolscache.ListerWatcherWithContext) *toolscache.ListWatch {
+	return listWatch(lw, &kind.connecting, func(err error) { c.noteList(kind, err) })
 }
 
 // noteList records the result of a list request. Only a missing CRD makes a synced kind unreadable. After any other
@@ -189,12 +178,16 @@ func (c *Cache) noteList(kind *cachedKind, err error) {
 			"reconciliation is paused until its CustomResourceDefinition is installed",
 			telemetry.KeyKind, kind.String())
 	}
-	if newlyMissing || (firstError && !kind.informer.HasSynced()) {
+	if newlyMissing || (firstError && !kind.hasSynced()) {
 		c.notify() // the NotSyncedError of the kind has changed
 	}
 }
 
+// logDecodeErrors warns about the parts of an object that cannot be decoded. obj is nil if it was deleted.
 func (c *Cache) logDecodeErrors(obj client.Object) {
+	if obj == nil {
+		return
+	}
 	errs := api.DecodeErrorsOf(obj)
 	for _, why := range errs.Descriptions() {
 		c.log.Warn("ignoring part of an object that cannot be decoded",
@@ -207,11 +200,7 @@ func (c *Cache) logDecodeErrors(obj client.Object) {
 // Start implements cache.Cache. It runs the informers until ctx ends.
 func (c *Cache) Start(ctx context.Context) error {
 	for _, kind := range c.kinds {
-		go func() {
-			if c.awaitInformers(ctx) && toolscache.WaitFor(ctx, "", kind.informer.HasSyncedChecker()) {
-				c.notify()
-			}
-		}()
+		go c.run(ctx, kind)
 		if kind.tombstones != nil {
 			go kind.tombstones.run(ctx)
 		}
@@ -219,15 +208,35 @@ func (c *Cache) Start(ctx context.Context) error {
 	return c.Cache.Start(ctx)
 }
 
+// run fills the table of a kind, or else tells the subscribers when its informer has synced.
+func (c *Cache) run(ctx context.Context, kind *cachedKind) {
+	switch {
+	case !c.awaitInformers(ctx):
+	case kind.table != nil:
+		kind.reflector.RunWithContext(ctx)
+	case toolscache.WaitFor(ctx, "", kind.informer.HasSyncedChecker()):
+		c.notify()
+	}
+}
+
 // NeedLeaderElection implements manager.LeaderElectionRunnable, for a cache from NewSibling.
 func (*Cache) NeedLeaderElection() bool { return false }
 
 // Get implements client.Reader. It returns *NotSyncedError if the kind cannot be read.
 func (c *Cache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
-	if _, err := c.readableKind(obj); err != nil {
+	kind, err := c.readableKind(obj)
+	if err != nil {
 		return err
 	}
-	return c.Cache.Get(ctx, key, obj, opts...)
+	if kind.table == nil {
+		return c.Cache.Get(ctx, key, obj, opts...)
+	}
+	found := kind.table.get(key)
+	if found == nil {
+		return apierrors.NewNotFound(ResourceOf(kind.gvk), key.Name)
+	}
+	reflect.ValueOf(obj).Elem().Set(reflect.ValueOf(found.DeepCopyObject()).Elem())
+	return nil
 }
 
 // List implements client.Reader. It returns a *NotSyncedError if the kind cannot be read. It first waits until the
@@ -237,10 +246,13 @@ func (c *Cache) List(ctx context.Context, list client.ObjectList, opts ...client
 	if err != nil {
 		return err
 	}
-	if kind.tombstones == nil {
-		return c.Cache.List(ctx, list, opts...)
+	switch {
+	case kind.table != nil:
+		return fmt.Errorf("%s is kept in a table, which only Read returns", kind)
+	case kind.tombstones != nil:
+		return kind.tombstones.list(ctx, c.Cache, list, opts...)
 	}
-	return kind.tombstones.list(ctx, c.Cache, list, opts...)
+	return c.Cache.List(ctx, list, opts...)
 }
 
 // kindOf returns the state of the kind of an object or list.
@@ -315,17 +327,5 @@ func (c *Cache) notify() {
 	c.mu.Unlock()
 	for _, changed := range subscribers {
 		changed()
-	}
-}
-
-// onContentChange returns a handler that calls changed with each new object, and with each one whose content differs.
-func onContentChange(changed func(client.Object)) toolscache.ResourceEventHandlerFuncs {
-	return toolscache.ResourceEventHandlerFuncs{
-		AddFunc: func(obj any) { changed(obj.(client.Object)) },
-		UpdateFunc: func(before, after any) {
-			if !equalExceptVersion(before.(client.Object), after.(client.Object)) {
-				changed(after.(client.Object))
-			}
-		},
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/sleep"
@@ -53,7 +52,7 @@ func (c *Cache) catchUp(ctx context.Context, kind *cachedKind) error {
 	if err != nil {
 		return fmt.Errorf("list the versions of %s: %w", kind, err)
 	}
-	for !live.reachedBy(kind.informer.GetStore()) {
+	for !live.reachedBy(kind.store()) {
 		if !sleep.For(ctx, catchUpPoll) {
 			return fmt.Errorf("wait until the cache of %s is up to date: %w", kind, ctx.Err())
 		}
@@ -92,19 +91,19 @@ func (c *Cache) listVersions(ctx context.Context, kind *cachedKind) (liveVersion
 	}
 }
 
-// reachedBy reports whether an informer's store is at least as recent as the list.
+// reachedBy reports whether a store is at least as recent as the list.
 //
 // Comparing versions is not enough, because the list's version advances with writes to any kind. If the last pool
 // changed at version 100 and the cluster is now at 900, an up-to-date store of pools may still be at 100. However,
 // events arrive in order. A store that has seen the newest listed object can only be missing deletions, and in that
 // case it contains more objects than the list.
-func (live liveVersions) reachedBy(store toolscache.Store) bool {
+func (live liveVersions) reachedBy(store store) bool {
 	version := storeVersion(store)
-	return version >= live.list || (version >= live.newest && len(store.ListKeys()) == live.count)
+	return version >= live.list || (version >= live.newest && len(store.List()) == live.count)
 }
 
 // storeVersion returns the resource version of the last event that a store has received.
-func storeVersion(store toolscache.Store) uint64 {
+func storeVersion(store store) uint64 {
 	return parseVersion(store.LastStoreSyncResourceVersion())
 }
 
@@ -131,7 +130,7 @@ func (c *Cache) noteWrite(obj client.Object) {
 // may have been restored from an older backup, so it compares the cache with the API server instead.
 func (c *Cache) awaitOwnWrites(ctx context.Context, kind *cachedKind) error {
 	version, at := kind.written.get()
-	for storeVersion(kind.informer.GetStore()) < version {
+	for storeVersion(kind.store()) < version {
 		if time.Since(at) > requestTimeout {
 			return c.catchUp(ctx, kind)
 		}

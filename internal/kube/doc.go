@@ -4,14 +4,16 @@
 //
 //	any event --> Source (one key) --> Reconcile: Read --> plan --> Writer.Apply
 //
-// A reconciler maps all its watches to one key, and plans the whole cluster in each reconcile (queue.go). Read takes a
-// snapshot from the Manager's cache, which keeps only the fields that planners use (selection.go, transform.go). Writer
-// sends the difference, and backs off for each object separately.
+// A reconciler maps all its watches to one key (queue.go). Read takes a snapshot from the Manager's cache, which keeps
+// only the fields that planners use (selection.go, transform.go). The reconciler plans what differs from its last
+// snapshot, and from time to time everything (fullplan.go). Writer sends the writes, and backs off for each object
+// separately.
 //
 // NewManager plugs these into controller-runtime's extension points
 // (docs/development/design.md#extensions-to-controller-runtime):
 //
 //	cache.go       NewCache        reading a half-synced cache is an error
+//	tablestore.go  NewCache        Services and their objects are immutable tables
 //	catchup.go     NewCache        a list shows the component's own writes
 //	tombstones.go  NewCache        deleting a CRD does not count as deleting its objects
 //	listwatch.go   NewInformer     a missing CRD is awaited, and an etcd restore is noticed

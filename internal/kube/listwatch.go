@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
+	ctrlcache "sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/sleep"
 )
@@ -35,6 +37,26 @@ func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, onLis
 			return retryUntilServed(ctx, onListResult, func() (watch.Interface, error) { // a streaming list
 				return lw.WatchWithContext(ctx, atLatestVersion(o))
 			})
+		},
+	}
+}
+
+// clientListWatch lists and watches the selected objects of a kind.
+func clientListWatch(c client.WithWatch, kind client.Object, selection ctrlcache.ByObject) *cache.ListWatch {
+	options := func(o metav1.ListOptions) *client.ListOptions {
+		selected := selectors(selection)
+		selected.Raw = &o
+		selected.Limit = o.Limit
+		selected.Continue = o.Continue
+		return selected
+	}
+	return &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			list := NewList(kind, c.Scheme())
+			return list, c.List(ctx, list, options(o))
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			return c.Watch(ctx, NewList(kind, c.Scheme()), options(o))
 		},
 	}
 }

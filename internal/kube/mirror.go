@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Mirror keeps the result of a list request up to date for as long as one watch lasts. Unlike an informer, it never
@@ -75,7 +77,7 @@ func (m *Mirror) apply(event watch.EventType, obj client.Object) (changed bool) 
 	}
 	before, existed := m.objects[key]
 	m.objects[key] = obj
-	return !existed || !equalExceptVersion(before, obj)
+	return !existed || !snapshot.SameContent(before, obj)
 }
 
 // Stop ends the watch.

@@ -10,14 +10,11 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -60,22 +57,40 @@ func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 	return reconcile.Result{}, err
 }
 
-// Read lists the given kinds into a snapshot. If some cannot be read, it returns one *NotSyncedError that names them
-// all. The objects share memory with the cache, and must not be changed.
+// Read returns the objects of the given kinds: those that exist for each Service as tables, and the others as lists.
+// If some cannot be read, it returns one *NotSyncedError that names them all. It first waits until the cache reflects
+// this component's own writes. The objects share memory with the cache, and must not be changed.
+func (c *Cache) Read(ctx context.Context, kinds []client.Object) (snapshot.Objects, snapshot.Tables, error) {
+	var objs snapshot.Objects
+	var tables snapshot.Tables
+	err := forEachKind(kinds, func(obj client.Object) error {
+		kind, err := c.currentKind(ctx, obj)
+		switch {
+		case err != nil:
+		case kind.table != nil:
+			kind.table.putInto(&tables)
+		case kind.tombstones != nil:
+			err = listInto(ctx, c, NewList(obj, c.options.Scheme), &objs)
+		default:
+			putStored(&objs, kind)
+		}
+		return err
+	})
+	if err != nil {
+		return snapshot.Objects{}, snapshot.Tables{}, err
+	}
+	return objs, tables, nil
+}
+
+// Read is Cache.Read with lists for all kinds, for a reconciler that runs rarely. It works with any client.
 func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot.Objects, error) {
+	if cached, ok := c.(*cachedClient); ok {
+		objs, tables, err := cached.cache.Read(ctx, kinds)
+		return tables.AddTo(objs), err
+	}
 	var objs snapshot.Objects
 	err := forEachKind(kinds, func(kind client.Object) error {
-		if cached, ok := c.(*cachedClient); ok {
-			if shared, err := cached.cache.share(ctx, kind, &objs); shared {
-				return err
-			}
-		}
-		list := NewList(kind, c.Scheme())
-		if err := c.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
-			return err
-		}
-		Put(&objs, list)
-		return nil
+		return listInto(ctx, c, NewList(kind, c.Scheme()), &objs)
 	})
 	if err != nil {
 		return snapshot.Objects{}, err
@@ -89,39 +104,26 @@ type cachedClient struct {
 	cache *Cache
 }
 
-// share is List followed by Put for the kinds that have an object for each Service, and reports false for other kinds.
-// Unlike List, it does not copy the objects. That is faster, and lets snapshot.Converter recognize the unchanged ones.
-func (c *Cache) share(ctx context.Context, obj client.Object, objs *snapshot.Objects) (shared bool, err error) {
-	switch obj.(type) {
-	case *corev1.Service:
-		objs.Services, err = listShared[*corev1.Service](ctx, c, obj)
-	case *discoveryv1.EndpointSlice:
-		objs.EndpointSlices, err = listShared[*discoveryv1.EndpointSlice](ctx, c, obj)
-	case *v1beta1.ServiceL2Status:
-		objs.L2Statuses, err = listShared[*v1beta1.ServiceL2Status](ctx, c, obj)
-	default:
-		return false, nil
+// listInto fills a list, and puts its items into objs.
+func listInto(ctx context.Context, c client.Reader, list client.ObjectList, objs *snapshot.Objects) error {
+	if err := c.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+		return err
 	}
-	return true, err
+	Put(objs, list)
+	return nil
 }
 
-// listShared is Cache.List without copies, for a kind that has no tombstones.
-func listShared[T client.Object](ctx context.Context, c *Cache, obj client.Object) ([]T, error) {
-	kind, err := c.currentKind(ctx, obj)
-	if err != nil {
-		return nil, err
+// putStored puts the objects of a kind's informer into objs. Unlike a List, it does not copy them.
+func putStored(objs *snapshot.Objects, kind *cachedKind) {
+	var items []snapshot.Object
+	for _, item := range kind.store().List() {
+		items = append(items, item.(snapshot.Object))
 	}
-	return stored[T](kind), nil
-}
-
-// stored returns the objects in the store of a kind's informer.
-func stored[T client.Object](kind *cachedKind) []T {
-	items := kind.informer.GetStore().List()
-	objs := make([]T, len(items))
-	for i, item := range items {
-		objs[i] = item.(T)
+	for _, list := range objs.Lists() {
+		if list.Kind == kind.gvk.Kind {
+			list.Set(items)
+		}
 	}
-	return objs
 }
 
 // forEachKind calls read for each kind. It merges their NotSyncedErrors into one, and stops at any other error.

@@ -72,7 +72,7 @@ func SpeakerSelection(namespace, node string, speakers labels.Selector) Selectio
 		// A speaker needs only kube-system, whose UID identifies the cluster.
 		&corev1.Namespace{}: {Field: named(metav1.NamespaceSystem), Transform: transform(stripNamespace)},
 
-		&v1beta1.IPAddressPool{}: own,
+		&v1beta1.IPAddressPool{}: {Field: in(namespace), Transform: transform(stripSpeakerPool)},
 
 		&v1beta1.ConfigurationState{}: ownState,
 		&v1beta1.ServiceL2Status{}:    ownReports,

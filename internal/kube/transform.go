@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -39,6 +40,15 @@ func stripMeta(m *metav1.ObjectMeta) {
 func stripCustomResource(obj client.Object) {
 	obj.SetManagedFields(nil)
 	obj.SetAnnotations(nil)
+}
+
+// stripSpeakerPool also removes the counters, which change with each allocation.
+func stripSpeakerPool(p *v1beta1.IPAddressPool) {
+	stripCustomResource(p)
+	p.Status.AssignedIPv4, p.Status.AssignedIPv6 = 0, 0
+	p.Status.AvailableIPv4, p.Status.AvailableIPv6 = 0, 0
+	p.Status.ReservedIPv4, p.Status.ReservedIPv6 = 0, 0
+	p.Status.UsedIPv4, p.Status.UsedIPv6 = "", ""
 }
 
 func stripNamespace(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) }
@@ -118,7 +128,7 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 // stripControllerEndpointSlice is like stripEndpointSlice, but keeps the references to Pods and whether any port uses
 // UDP. For the API servers' slice it keeps all IPs and ports, which the allocator must protect.
 func stripControllerEndpointSlice(s *discoveryv1.EndpointSlice) {
-	if IsAPIServerEndpoints(s) {
+	if isAPIServerEndpoints(s) {
 		stripMeta(&s.ObjectMeta)
 		return
 	}

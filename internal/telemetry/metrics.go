@@ -432,6 +432,8 @@ type ClientMetrics struct {
 	Rejected atomic.Bool
 	// Writes counts requests by kind of object and result (ok, conflict, error).
 	Writes *prometheus.CounterVec
+	// FullPlans counts the periodic full plans by reconciler, and PlanDifferences what they have had to correct.
+	FullPlans, PlanDifferences *prometheus.CounterVec
 }
 
 func newMetrics(stale func() bool) *Metrics {
@@ -448,6 +450,12 @@ func newMetrics(stale func() bool) *Metrics {
 		Writes: m.counter("herald_api_writes_total",
 			"API writes by result: ok, conflict or error.",
 			"kind", "result"),
+		FullPlans: m.counter("herald_full_plans_total",
+			"Plans of all Services that have checked the plans of only the changed ones.",
+			"reconciler"),
+		PlanDifferences: m.counter("herald_full_plan_differences_total",
+			"Entries that a full plan has had to correct. Anything but 0 is a bug: please report it.",
+			"reconciler"),
 	}
 	addGroup(m, &group[bool]{
 		state: func() []bool {

@@ -35,9 +35,8 @@ const forever = 365 * 24 * time.Hour
 
 // simulation runs the controller's planner on a copy of a cluster, and applies its writes to that copy.
 type simulation struct {
-	state     cluster.State
-	converter snapshot.Converter
-	memory    *memory.Memory
+	state  cluster.State
+	memory *memory.Memory
 	// steps counts the reconciles and the new objects, to give them times in that order.
 	steps int
 	// losses has the first IP that each Service has lost.
@@ -154,7 +153,7 @@ func keepAllocation(svc, previous *corev1.Service) {
 // settle reconciles until nothing changes. after is the latest edit if others are still to come, or nil.
 func (s *simulation) settle(after *manifest.Edit) *Outcome {
 	for reconciles := 1; ; reconciles++ {
-		snap, problems, accepted := s.converter.Build(s.state.Objects, s.state.SnapshotOptions(), s.state.Taken.Time)
+		snap, problems, accepted := snapshot.BuildAndAccept(s.state.Objects, s.state.SnapshotOptions())
 		now := s.state.Taken.Add(time.Duration(s.steps) * time.Millisecond) // a faster clock would let memos expire
 		snap.Remembered = s.memory.Update(s.state.Services, now)
 		plan := dynamic.Plan(snap).Result

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -66,16 +65,15 @@ func (p Problem) compare(other Problem) int {
 // if a spec is unusable, the last valid version, which the controller records in status.accepted, stays in effect. If
 // there is none, a pool is frozen (it allocates no IPs, but Services keep theirs), and any other object is left out.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
-	s, problems, _ := new(Converter).Build(o, opt, time.Time{})
+	s, problems, _ := BuildAndAccept(o, opt)
 	return s, problems
 }
 
 // Accepted contains the status.accepted field of each object whose current spec is in effect.
 type Accepted map[ObjectID]v1beta1.AcceptedVersion
 
-// Build is like the Build function, but also returns the versions that it accepts, which the controller records. now
-// only determines when c discards its conversions. opt.LBClass must be the same in each call.
-func (c *Converter) Build(o Objects, opt Options, now time.Time) (model.Snapshot, []Problem, Accepted) {
+// BuildAndAccept is like Build, but also returns the versions that it accepts, which the controller records.
+func BuildAndAccept(o Objects, opt Options) (model.Snapshot, []Problem, Accepted) {
 	b := &builder{opt: opt, facts: nodeFactsOf(o), accepted: Accepted{}, fellBack: map[ObjectID]bool{}}
 	pools := inNamespace(o.Pools, opt.Namespace)
 	profiles := inNamespace(o.BFDProfiles, opt.Namespace)
@@ -83,7 +81,7 @@ func (c *Converter) Build(o Objects, opt Options, now time.Time) (model.Snapshot
 	var s model.Snapshot
 	s.Nodes = b.nodes(o.Nodes)
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
-	s.Services = c.services(o, opt, now)
+	s.Services = services(o, opt)
 	s.Pools = untilSettled(b, func() []model.Pool { return b.pools(pools) })
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)

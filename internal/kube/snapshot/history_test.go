@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -77,10 +75,10 @@ func (h *history) newEndpoint(family discoveryv1.AddressType) discoveryv1.Endpoi
 }
 
 // changeSlice replaces one EndpointSlice, usually with a similar one.
-func (h *history) changeSlice() (before, after *discoveryv1.EndpointSlice) {
+func (h *history) changeSlice() {
 	i := h.IntN(len(h.objs.EndpointSlices))
-	before = h.objs.EndpointSlices[i]
-	after = before.DeepCopy()
+	before := h.objs.EndpointSlices[i]
+	after := before.DeepCopy()
 	switch n := h.IntN(10); {
 	case n == 0 || len(after.Endpoints) == 0:
 		after = h.newSlice(i)
@@ -94,7 +92,6 @@ func (h *history) changeSlice() (before, after *discoveryv1.EndpointSlice) {
 		after.Endpoints[h.IntN(len(after.Endpoints))] = h.newEndpoint(after.AddressType)
 	}
 	h.objs.EndpointSlices[i] = after
-	return before, after
 }
 
 func serviceName(s *discoveryv1.EndpointSlice) string { return s.Labels[discoveryv1.LabelServiceName] }
@@ -115,76 +112,33 @@ func (h *history) changeAnything() {
 	}
 }
 
-// TestConverterEqualsBuild checks that reusing conversions never changes a snapshot.
-func TestConverterEqualsBuild(t *testing.T) {
+// TestServiceFollowerEqualsBuild checks that converting only the changed Services never changes the result.
+func TestServiceFollowerEqualsBuild(t *testing.T) {
 	t.Parallel()
 	opt := snapshot.Options{Namespace: ns}
 	for seed := range uint64(100) {
 		h := newHistory(seed)
-		var converter snapshot.Converter
+		var tables snapshot.Tables
+		var follower snapshot.ServiceFollower
 		for step := range 50 {
 			h.changeAnything()
 			objs := h.objs
 			objs.Services = shuffled(h.random, objs.Services)[h.IntN(2):] // objects disappear, and come back
 			objs.EndpointSlices = shuffled(h.random, objs.EndpointSlices)[h.IntN(2):]
-			want, _ := snapshot.Build(objs, opt)
-			got, _, _ := converter.Build(objs, opt, time.Unix(int64(step), 0))
-			if !reflect.DeepEqual(want, got) {
-				t.Fatalf("seed %d, step %d (-want +got):\n%s", seed, step, cmp.Diff(encode(t, want), encode(t, got)))
+			_, tables = tables.TakeFrom(objs)
+			if h.IntN(4) == 0 {
+				continue // the follower skips this version
+			}
+			full, _ := snapshot.Build(objs, opt)
+			for i := range full.Services {
+				if s := &full.Services[i]; !s.Local && len(s.Endpoints) > 0 {
+					s.Endpoints = []model.NodeEndpoints{{Count: 1}}
+				}
+			}
+			got := full.WithServices(follower.Update(tables, objs.NodePods, opt))
+			if !reflect.DeepEqual(&full, got) {
+				t.Fatalf("seed %d, step %d (-want +got):\n%s", seed, step, cmp.Diff(encode(t, full), encode(t, *got)))
 			}
 		}
-	}
-}
-
-// TestConverterReusesUntilResync modifies a Service in place, which shows whether it is converted again.
-func TestConverterReusesUntilResync(t *testing.T) {
-	t.Parallel()
-	objs := snapshot.Objects{Services: []*corev1.Service{svc("web")}}
-	var converter snapshot.Converter
-	portAfter := func(d time.Duration) uint16 {
-		s, _, _ := converter.Build(objs, snapshot.Options{}, time.Unix(0, 0).Add(d))
-		return s.Services[0].Ports[0].Number
-	}
-	portAfter(0)
-	objs.Services[0].Spec.Ports[0].Port = 443
-	if portAfter(time.Minute) != 80 {
-		t.Error("the same object was converted twice")
-	}
-	if portAfter(9*time.Minute) != 443 {
-		t.Error("a resync has reused a conversion")
-	}
-}
-
-// TestIgnoredEndpointsChangeNoSnapshot checks that EndpointsMatter ignores a change to the endpoints of a Service with
-// externalTrafficPolicy Local only if the snapshot, and thus every plan, stays the same.
-func TestIgnoredEndpointsChangeNoSnapshot(t *testing.T) {
-	t.Parallel()
-	ignored := 0
-	for seed := range uint64(200) {
-		h := newHistory(seed)
-		for _, s := range h.objs.Services {
-			s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
-			s.Spec.Type = corev1.ServiceTypeLoadBalancer
-			s.Spec.HealthCheckNodePort = 30000
-		}
-		service := func(key model.ServiceKey) *corev1.Service {
-			named := func(s *corev1.Service) bool { return s.Name == key.Name }
-			return h.objs.Services[slices.IndexFunc(h.objs.Services, named)]
-		}
-		all := func() []*discoveryv1.EndpointSlice { return h.objs.EndpointSlices }
-		for step := range 50 {
-			want := build(h.objs)
-			before, after := h.changeSlice()
-			if snapshot.EndpointsMatter(before, after, service, all) {
-				continue
-			}
-			ignored++
-			if got := build(h.objs); !reflect.DeepEqual(want, got) {
-				t.Fatalf("seed %d, step %d (-old +new):\n%s", seed, step, cmp.Diff(encode(t, want), encode(t, got)))
-			}
-		}
-	}
-	if ignored < 100 {
-		t.Errorf("only %d changes were ignored", ignored)
 	}
 }

@@ -23,6 +23,35 @@ func (o Options) Serves(s *corev1.Service) bool {
 	return s.Spec.Type == corev1.ServiceTypeLoadBalancer && ptr.Deref(s.Spec.LoadBalancerClass, "") == o.LBClass
 }
 
+// services converts the Services that Herald serves, oldest first.
+func services(o Objects, opt Options) []model.Service {
+	endpoints := slicesByService{}
+	for _, s := range o.EndpointSlices {
+		endpoints.add(s)
+	}
+	out := make([]model.Service, 0, len(o.Services))
+	for _, obj := range slices.SortedFunc(slices.Values(o.Services), oldestFirst) {
+		if s := convert(obj, endpoints, o.NodePods, opt); s != nil {
+			out = append(out, *s)
+		}
+	}
+	return out
+}
+
+// convert returns nil for a Service that Herald does not serve. One that is being deleted counts while it has an IP.
+func convert(obj *corev1.Service, endpoints slicesByService, nodePods []*corev1.Pod, opt Options) *model.Service {
+	if !opt.Serves(obj) {
+		return nil
+	}
+	s := service(obj)
+	if s.Deleting && len(s.Assigned) == 0 {
+		return nil
+	}
+	s.Egress = egressRequest(obj, endpoints[s.Key], nodePods)
+	setEndpoints(&s, obj, endpoints)
+	return &s
+}
+
 // service converts a Service and its Record, without what depends on its endpoints.
 func service(obj *corev1.Service) model.Service {
 	s := model.Service{

@@ -428,17 +428,6 @@ func TestSliceWithoutPortsDoesNotServe(t *testing.T) {
 	}
 }
 
-// Kubernetes may correct the ports of a slice and leave its endpoints as they are.
-func TestSlicePortChangeTriggersReconcile(t *testing.T) {
-	t.Parallel()
-	before := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
-	after := before.DeepCopy()
-	after.Ports = make([]discoveryv1.EndpointPort, 1)
-	if !snapshot.EndpointsMatter(before, after, func(model.ServiceKey) *corev1.Service { return svc("web") }, nil) {
-		t.Error("a slice gets its first port, and no reconcile begins")
-	}
-}
-
 func TestNodesAndNamespaces(t *testing.T) {
 	t.Parallel()
 	down := node("b", map[string]string{"zone": "1"})

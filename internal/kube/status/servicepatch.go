@@ -97,27 +97,3 @@ func OwnCondition(c metav1.Condition) bool {
 	domain, _, _ := strings.Cut(c.Type, "/")
 	return domain == api.GroupHerald || strings.HasSuffix(domain, "."+api.GroupHerald)
 }
-
-// AllocationConditions returns a copy of a Service's conditions without what its announcements add to them.
-func AllocationConditions(all []metav1.Condition) []metav1.Condition {
-	conditions := []metav1.Condition{}
-	for _, c := range all {
-		if strings.HasPrefix(c.Type, api.ConditionPrefixIP) { // the rest says whether the IP has ever been announced
-			c = metav1.Condition{Type: c.Type, Status: c.Status, LastTransitionTime: c.LastTransitionTime}
-		}
-		if !aboutAnnouncement(c) {
-			conditions = append(conditions, c)
-		}
-	}
-	return conditions
-}
-
-// aboutAnnouncement reports whether a condition of a Service says who announces it, and with what result. The
-// allocation of IPs does not depend on such a condition.
-func aboutAnnouncement(c metav1.Condition) bool {
-	switch c.Type {
-	case api.ConditionAnnounced, api.ConditionClientsAnswered, api.ConditionEgress:
-		return true
-	}
-	return hasFactPrefix(c, api.ConditionPrefixL2) || hasFactPrefix(c, api.ConditionPrefixBGP)
-}

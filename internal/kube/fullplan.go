@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"log/slog"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/heraldlb/herald/internal/core/prose"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/telemetry"
+)
+
+// fullPlanPeriod is the longest time between two full plans.
+const fullPlanPeriod = 10 * time.Minute
+
+// FullPlans tells a reconciler that plans only what has changed when to plan everything as well. The reconciler adopts
+// the full plan, so a bug in the bookkeeping does not last, and shows in a metric. Only Request may be called
+// concurrently with other methods.
+type FullPlans struct {
+	reconciler string
+	metrics    *telemetry.ClientMetrics
+	log        *slog.Logger
+
+	due       time.Time
+	requested atomic.Bool
+	trigger   latest.Signal
+}
+
+// NewFullPlans returns the schedule of the named reconciler. The first plan is a full one anyway.
+func NewFullPlans(reconciler string, metrics *telemetry.ClientMetrics, log *slog.Logger) *FullPlans {
+	f := &FullPlans{reconciler: reconciler, metrics: metrics, log: log, trigger: latest.NewSignal()}
+	f.schedule()
+	return f
+}
+
+// schedule sets the next due time. The jitter spreads the nodes out.
+func (f *FullPlans) schedule() { f.due = time.Now().Add(fullPlanPeriod - rand.N(fullPlanPeriod/10)) }
+
+// Request makes a full plan due now. It does not block.
+func (f *FullPlans) Request() {
+	f.requested.Store(true)
+	f.trigger.Notify()
+}
+
+// Source triggers a reconcile after each Request.
+func (f *FullPlans) Source() source.Source { return Notifications(f.trigger, 0) }
+
+// CheckIfDue calls check if a full plan is due. check makes and adopts it, and names what differs from the plan that
+// was kept up to date. CheckIfDue returns the time until the next one.
+func (f *FullPlans) CheckIfDue(check func() (differences []string)) (requeueAfter time.Duration) {
+	fullPlans := f.metrics.FullPlans.WithLabelValues(f.reconciler) // the first calls create the series
+	corrected := f.metrics.PlanDifferences.WithLabelValues(f.reconciler)
+	if f.requested.Swap(false) || !time.Now().Before(f.due) {
+		differences := check()
+		if len(differences) > 0 {
+			const maxListed = 10
+			f.log.Error("the full plan differs from the one that was kept up to date; please report this bug",
+				"reconciler", f.reconciler, "differences", prose.List(differences, maxListed))
+		}
+		corrected.Add(float64(len(differences)))
+		fullPlans.Inc()
+		f.schedule()
+	}
+	return max(time.Until(f.due), time.Nanosecond)
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"sync/atomic"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// cachedKind is the state of one kind in a Cache. It has either an informer, or a table and its reflector.
+type cachedKind struct {
+	gvk       schema.GroupVersionKind
+	selection cache.ByObject
+	informer  toolscache.SharedIndexInformer
+	table     anyTableStore
+	reflector *toolscache.Reflector
+	// listError is the error from the most recent list request, or nil.
+	listError atomic.Pointer[error]
+	// missing means that the API server does not know the kind.
+	missing atomic.Bool
+	// connecting means that a watch is waiting for the API server to accept it.
+	connecting atomic.Bool
+	written    lastWrite
+	// tombstones keeps deleted objects in List results until it is clear that they did not disappear along with their
+	// CRD. It is nil except for the kinds in keepTombstones.
+	tombstones *tombstones
+}
+
+// store is what a table and the store of an informer have in common.
+type store interface {
+	// LastStoreSyncResourceVersion returns the resource version of the last list or event that the store reflects.
+	LastStoreSyncResourceVersion() string
+	List() []any
+}
+
+// String returns the kind as users write it, such as BGPPeer.metallb.io.
+func (k *cachedKind) String() string { return k.gvk.GroupKind().String() }
+
+func (k *cachedKind) store() store {
+	if k.table != nil {
+		return k.table
+	}
+	return k.informer.GetStore()
+}
+
+// hasSynced reports whether the first list has arrived.
+func (k *cachedKind) hasSynced() bool {
+	if k.table != nil {
+		return k.table.hasSynced()
+	}
+	return k.informer.HasSynced()
+}
+
+// get returns an object without copying it, or nil.
+func (k *cachedKind) get(key client.ObjectKey) client.Object {
+	if k.table != nil {
+		return k.table.get(key)
+	}
+	name := toolscache.NamespacedNameAsObjectName(key)
+	item, _, _ := k.informer.GetStore().GetByKey(name.String()) // a store in memory has no errors
+	obj, _ := item.(client.Object)
+	return obj
+}
+
+// onChange calls changed after an object was added or deleted, or has changed in more than its resource version.
+// changed must not block.
+func (k *cachedKind) onChange(changed func(client.ObjectKey)) error {
+	if k.table != nil {
+		k.table.subscribe(changed)
+		return nil
+	}
+	notify := func(obj any) {
+		name, _ := toolscache.DeletionHandlingObjectToName(obj) // each object has metadata
+		changed(name.AsNamespacedName())
+	}
+	_, err := k.informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+		AddFunc:    notify,
+		DeleteFunc: notify,
+		UpdateFunc: func(before, after any) {
+			if !snapshot.SameContent(before.(client.Object), after.(client.Object)) {
+				notify(after)
+			}
+		},
+	})
+	return err
+}
