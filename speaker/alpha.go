@@ -43,10 +43,16 @@ func (h *featureHost) addPrefixPools() {
 	}
 	h.drivers.tasks = append(h.drivers.tasks, prefixes.Run)
 	f := &h.drivers.features
-	f.beforePlan = append(f.beforePlan, onNewSnapshot(prefixes.Set))
+	f.beforePlan = append(f.beforePlan, func(p *planned) { prefixes.Set(p.input.Snapshot) })
 	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) {
 		state.PreferredPrefixes = prose.Strings(prefixes.Preferred())
 	})
+}
+
+// leasesChanged triggers the parts that depend on this node's DHCP leases.
+func (s signals) leasesChanged() {
+	s.plan.Notify()
+	s.report.Notify()
 }
 
 // addDHCPPools adds the DHCP client, and keeps IPs with expired leases out of the plan.
@@ -59,15 +65,17 @@ func (h *featureHost) addDHCPPools() {
 		Trigger:    latest.NewSignal(),
 		Obtain:     dhcp.Obtain,
 		Release:    dhcp.Release,
-		Changed:    h.notify.plan.Notify, // a report follows each plan
+		Changed:    h.notify.leasesChanged,
 		Logger:     h.log,
 	}
 	h.responderChanged = append(h.responderChanged, leases.Trigger)
 	h.drivers.tasks = append(h.drivers.tasks, leases.Run)
 	f := &h.drivers.features
-	f.beforePlan = append(f.beforePlan, onNewSnapshot(leases.Set), func(p *planned) {
-		p.leasedIPs = dynamic.LeasedIPs(p.snapshot)
-		p.snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(p.snapshot, leases.Requested(), p.at)
+	f.beforePlan = append(f.beforePlan, func(p *planned) {
+		config := p.input.Snapshot
+		leases.Set(config, p.services)
+		p.leasedIPs = dynamic.LeasedIPs(config)
+		p.services, p.nextExpiry = dynamic.WithoutExpiredLeases(config, p.services, leases.Requested(), p.at)
 	})
 	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) {
 		state.Leases = map[string][]v1beta1.Lease{}
@@ -75,17 +83,6 @@ func (h *featureHost) addDHCPPools() {
 			state.Leases[pool] = status.Leases(requested)
 		}
 	})
-}
-
-// onNewSnapshot returns a hook that calls set once per cluster snapshot, even if several plans are made from it.
-func onNewSnapshot(set func(*model.Snapshot)) func(*planned) {
-	var last *model.Snapshot
-	return func(p *planned) {
-		if p.input.Snapshot != last {
-			last = p.input.Snapshot
-			set(last)
-		}
-	}
 }
 
 // addKernelRules adds what needs NET_ADMIN: connection handoff (established connections survive the move of a VIP),

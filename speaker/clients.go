@@ -46,8 +46,8 @@ func (s *speaker) serviceWithID(text string) (model.ServiceKey, bool) {
 	if err != nil || p == nil {
 		return model.ServiceKey{}, false
 	}
-	for i := range p.snapshot.Services {
-		if service := &p.snapshot.Services[i]; service.ID == id {
+	for service := range p.services.Values() {
+		if service.ID == id {
 			return service.Key, true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -24,7 +25,7 @@ func TestClientReportRequiresServiceID(t *testing.T) {
 		mux := http.NewServeMux()
 		mux.HandleFunc(clientReportPattern, s.serveClientReport)
 
-		service := s.planner.planned.Load().snapshot.Services[0]
+		service := slices.Collect(s.planner.planned.Load().services.Values())[0]
 		const notFound = "404 page not found\n"
 		for id, want := range map[string]string{
 			fmt.Sprint(service.ID):     `{"answered":0,"unanswered":0,"skipped":0}` + "\n",

@@ -19,7 +19,7 @@ import (
 // pools, DHCP pools, and the kernel rules for connection handoff, gateways and egress IPs. Hooks must not block. They
 // are called from several goroutines, so hooks of different kinds may run concurrently.
 type features struct {
-	// beforePlan may replace the snapshot from which the plan is made. afterPlan gets the finished plan.
+	// beforePlan may replace the Services from which the plan is made. afterPlan gets the finished plan.
 	beforePlan, afterPlan []func(*planned)
 	// dataPlane hooks are called with the node's data plane, such as kube-proxy or Cilium.
 	dataPlane []func(model.DataPlane)

@@ -17,30 +17,22 @@ import (
 type ownNode struct {
 	// last is the last version of the Node, or nil.
 	last *model.Node
+	// restored is the configuration with that Node added, or nil if there is nothing to add.
+	restored *model.Snapshot
 }
 
-// update records the Node of a snapshot. It forgets a deleted Node once Kubernetes has garbage collected its speaker
-// Pod: on a retired node, there may be no kubelet left to stop the speaker.
-func (o *ownNode) update(s *model.Snapshot, speakers []*corev1.Pod, self model.NodeName) {
-	if i, found := s.SearchNode(self); found {
-		o.last = new(s.Nodes[i])
-		return
+// update takes a new configuration. It forgets a deleted Node once Kubernetes has garbage collected its speaker Pod: on
+// a retired node, there may be no kubelet left to stop the speaker.
+func (o *ownNode) update(config *model.Snapshot, speakers []*corev1.Pod, self model.NodeName) {
+	i, found := config.SearchNode(self)
+	isOwn := func(p *corev1.Pod) bool { return p.Spec.NodeName == string(self) }
+	switch {
+	case found:
+		*o = ownNode{last: new(config.Nodes[i])}
+	case o.last == nil || !slices.ContainsFunc(speakers, isOwn):
+		*o = ownNode{}
+	default:
+		o.restored = new(*config)
+		o.restored.Nodes = slices.Insert(slices.Clone(config.Nodes), i, *o.last)
 	}
-	if !slices.ContainsFunc(speakers, func(p *corev1.Pod) bool { return p.Spec.NodeName == string(self) }) {
-		o.last = nil
-	}
-}
-
-// restore returns a copy of s with the remembered Node. If there is nothing to add, it returns s and false.
-func (o *ownNode) restore(s *model.Snapshot) (_ *model.Snapshot, restored bool) {
-	if o.last == nil {
-		return s, false
-	}
-	i, found := s.SearchNode(o.last.Name)
-	if found {
-		return s, false
-	}
-	withNode := *s
-	withNode.Nodes = slices.Insert(slices.Clone(s.Nodes), i, *o.last)
-	return &withNode, true
 }

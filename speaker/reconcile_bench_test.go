@@ -95,7 +95,8 @@ func benchCluster(n int, byBGP bool) snapshot.Objects {
 // benchSpeaker runs the real planner and engine, without drivers or caches.
 type benchSpeaker struct {
 	*speaker
-	objs snapshot.Objects
+	objs   snapshot.Objects
+	tables snapshot.Tables
 }
 
 func newStage(b *testing.B, n int, byBGP bool) *benchSpeaker {
@@ -135,9 +136,15 @@ func newStage(b *testing.B, n int, byBGP bool) *benchSpeaker {
 		}
 	})
 	t := &benchSpeaker{speaker: s, objs: benchCluster(n, byBGP)}
-	t.planner.planFromCluster(t.objs, false)
+	t.plan()
 	t.stepGate()
 	return t
+}
+
+func (t *benchSpeaker) plan() {
+	var lists snapshot.Objects
+	lists, t.tables = t.tables.TakeFrom(t.objs)
+	t.planner.planFromCluster(lists, t.tables, false)
 }
 
 // stepGate passes the newest plan through the gate of a node that has been forwarding all along.
@@ -155,7 +162,7 @@ func (t *benchSpeaker) synced() {
 // touch replaces one Service, as a watch event does.
 func (t *benchSpeaker) touch(i int) {
 	fresh := t.objs.Services[i].DeepCopy()
-	fresh.Generation++
+	fresh.Spec.Ports[0].Port++
 	t.objs.Services = slices.Clone(t.objs.Services)
 	t.objs.Services[i] = fresh
 }
@@ -181,7 +188,7 @@ func BenchmarkPlanReconcile(b *testing.B) {
 		for b.Loop() {
 			i++
 			t.touch(i % len(t.objs.Services))
-			t.planner.planFromCluster(t.objs, false)
+			t.plan()
 			t.stepGate()
 			t.synced()
 		}
@@ -214,7 +221,7 @@ func (t *benchSpeaker) report() int {
 	}
 	p := t.planner.planned.Load()
 	writes, _ := report.Writes(status.Speaker{Node: "node1", Namespace: worldNamespace}, t.objs,
-		report.Plan{Snapshot: p.input.Snapshot, Plan: &p.plan}, &node, now)
+		report.Plan{Snapshot: p.snapshot, Plan: &p.plan}, &node, now)
 	for _, w := range writes {
 		switch o := w.Object.(type) {
 		case *v1beta1.ServiceL2Status:

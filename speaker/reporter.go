@@ -109,10 +109,10 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	}
 	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
 	self.Owners, self.DaemonSet = owners(objs.HeraldPods, r.opts.PodName)
-	plan := report.Plan{Snapshot: p.snapshot, Problems: p.problems, Plan: &p.plan}
+	plan := report.Plan{Snapshot: p.snapshot, Problems: p.input.Problems, Plan: &p.plan}
 	writes, announced := report.Writes(self, objs, plan, &node, time.Now())
 	r.metrics.Announced.Set(announced)
-	configErrors := status.SpeakerErrors(p.problems, node.State.SecretErrors)
+	configErrors := status.SpeakerErrors(p.input.Problems, node.State.SecretErrors)
 	r.metrics.Client.Rejected.Store(len(configErrors) > 0)
 	writes, retryAfter := r.rateLimit(writes)
 	if node.NeedsReach() {

@@ -32,8 +32,9 @@ func (r *planReconciler) useSaved() {
 		"setting", "speaker.savedPlanMaxAge")
 	empty := p.input
 	empty.Snapshot = &model.Snapshot{}
+	empty.Services = model.Services{}
 	empty.Saved = time.Now()
-	r.planAndApply(empty, nil)
+	r.planAndApply(empty)
 }
 
 // loadSavedOnce applies the saved plan, if there is a usable one. Only the first call reads the file.
@@ -51,8 +52,8 @@ func (r *planReconciler) loadSavedOnce() {
 		return
 	}
 	r.log.Info("using the saved plan until the API server answers",
-		"savedAt", input.Saved, "services", len(input.Snapshot.Services))
-	r.planAndApply(input, nil)
+		"savedAt", input.Saved, "services", input.Services.Len())
+	r.planAndApply(input)
 }
 
 // readSaved reads the file. It fails if the file is too old, and with fs.ErrNotExist if there is none or saved plans

@@ -6,12 +6,14 @@ package speaker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
-	"weak"
 
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -23,8 +25,8 @@ import (
 
 const (
 	saveInterval = 5 * time.Second // minimum time between two writes
-	// saveRest is the pause after a write, as a multiple of its duration. It limits saving to 5% of a slow CPU.
-	saveRest = 19
+	// maxAppended is by how many bytes the changes in a file may exceed its first member. Then it is written anew.
+	maxAppended = 256 << 10
 	// touchInterval is how often the modification time of an unchanged file is updated. That time is when the content
 	// was last known to be current.
 	touchInterval = time.Minute
@@ -38,9 +40,11 @@ type saveReconciler struct {
 	planned *atomic.Pointer[planned]
 	// trigger is notified after each plan.
 	trigger latest.Signal
-	// saved is the plan that was last written. The pointer is weak, so that an outdated plan can be garbage collected.
-	saved   weak.Pointer[planned]
-	encoder encoder
+	// saved is the content of the file. Its Snapshot is nil if that is unknown.
+	saved planInput
+	// room is how many bytes may still be appended.
+	room    int
+	changes changeEncoder
 	// failure is why the last write has failed; empty or nil if it has not. report is notified when it changes.
 	failure atomic.Pointer[string]
 	report  latest.Signal
@@ -52,23 +56,19 @@ type saveReconciler struct {
 func (r *saveReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("save").
-		WithOptions(kube.Pace{Interval: saveInterval, Rest: saveRest, MaxRest: touchInterval}.Options()).
+		WithOptions(kube.Pace{Interval: saveInterval}.Options()).
 		WatchesRawSource(kube.Notifications(r.trigger, 0)).
 		Complete(r)
 }
 
-// Reconcile implements reconcile.Reconciler. It writes the file if the plan has changed, and touches it otherwise.
+// Reconcile implements reconcile.Reconciler. It brings the file up to date, and sets its modification time.
 func (r *saveReconciler) Reconcile(context.Context, ctrl.Request) (ctrl.Result, error) {
 	again := ctrl.Result{RequeueAfter: touchInterval}
 	p := r.planned.Load()
 	if p == nil || !p.input.Saved.IsZero() {
 		return again, nil
 	}
-	now := time.Now()
-	if weak.Make(p) == r.saved && os.Chtimes(r.path, now, now) == nil {
-		return again, nil
-	}
-	if err := r.write(p.input, now); err != nil {
+	if err := r.save(p.input, time.Now()); err != nil {
 		err = r.removeOutdated(err)
 		r.setFailure(err.Error())
 		return ctrl.Result{}, fmt.Errorf("save the plan: %w", err)
@@ -76,14 +76,14 @@ func (r *saveReconciler) Reconcile(context.Context, ctrl.Request) (ctrl.Result, 
 	if r.setFailure("") {
 		r.log.Info("the plan is saved again")
 	}
-	r.saved = weak.Make(p)
+	r.saved = p.input
 	return again, nil
 }
 
 // removeOutdated removes the file after a failed write, so that a restarted speaker does not announce deleted Services.
 // It returns the error of the write, and that of the removal if the file remains.
 func (r *saveReconciler) removeOutdated(writeErr error) error {
-	r.saved = weak.Pointer[planned]{}
+	r.saved = planInput{}
 	_ = os.Remove(r.path + tempSuffix) // it only takes up space
 	removeErr := os.Remove(r.path)
 	if _, err := os.Stat(r.path); err != nil { // a read-only file system also refuses to remove a missing file
@@ -105,12 +105,43 @@ func (r *saveReconciler) setFailure(why string) bool {
 	return true
 }
 
-// write atomically replaces the file, and sets its modification time to now.
-func (r *saveReconciler) write(input planInput, now time.Time) error {
-	data, err := r.encoder.encode(input)
+// save appends the changed Services to the file. It writes a new file if anything else has changed, if the file has
+// grown too much, or if appending fails, as it does after the file was deleted.
+func (r *saveReconciler) save(input planInput, now time.Time) error {
+	sameHeader := input.Snapshot == r.saved.Snapshot &&
+		maps.Equal(input.Peers, r.saved.Peers) &&
+		slices.Equal(input.Interfaces, r.saved.Interfaces)
+	if sameHeader && r.room > 0 && r.appendChanges(input) == nil && os.Chtimes(r.path, now, now) == nil {
+		return nil
+	}
+	return r.write(input, now)
+}
+
+// appendChanges appends the Services that differ from the saved ones, if any.
+func (r *saveReconciler) appendChanges(input planInput) error {
+	if input.Services == r.saved.Services {
+		return nil
+	}
+	member, err := r.changes.encode(input.Services, r.saved.Services)
 	if err != nil {
 		return err
 	}
+	f, err := os.OpenFile(r.path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(member)
+	r.room -= len(member)
+	return errors.Join(err, f.Close())
+}
+
+// write atomically replaces the file, and sets its modification time to now.
+func (r *saveReconciler) write(input planInput, now time.Time) error {
+	data, err := encodeInput(input)
+	if err != nil {
+		return err
+	}
+	r.room = len(data) + maxAppended
 	temp := r.path + tempSuffix
 	if err := os.WriteFile(temp, data, 0o600); err != nil {
 		return err

@@ -25,7 +25,7 @@ func TestStoredPlans(t *testing.T) {
 	t.Parallel()
 	stored.ForEachBuild(t, func(t *testing.T, b stored.Build) {
 		header, input, lines := readStoredPlan(t, b)
-		services := input.Snapshot.Services
+		services := input.Snapshot.WithServices(input.Services).Services
 		if len(services) == 0 || len(services) != len(lines)-1 {
 			t.Fatalf("%d Services were stored, and %d read", len(lines)-1, len(services))
 		}
@@ -58,7 +58,7 @@ func TestStoredObjects(t *testing.T) {
 				t.Errorf("%s: its IPs count as another load balancer's", svc.Key)
 			}
 		}
-		if diff := cmp.Diff(then.Snapshot.Services, now.Services, compare); diff != "" {
+		if diff := cmp.Diff(then.Snapshot.WithServices(then.Services).Services, now.Services, compare); diff != "" {
 			t.Errorf("Services (-want +got):\n%s", diff)
 		}
 		if diff := cmp.Diff(then.Snapshot.Pools, now.Pools, compare); diff != "" {

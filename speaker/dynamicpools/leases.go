@@ -53,7 +53,7 @@ type Leases struct {
 	Changed func()
 	Logger  *slog.Logger
 
-	snapshot  atomic.Pointer[model.Snapshot]
+	cluster   atomic.Pointer[cluster]
 	requested atomic.Pointer[map[string][]model.Lease]
 
 	// Only the goroutine of Run uses these fields.
@@ -85,12 +85,22 @@ type outcome struct {
 	err   error
 }
 
-// Set passes in the newest snapshot. The snapshot must be complete, because a lease that is missing
-// from it is released.
-func (c *Leases) Set(s *model.Snapshot) {
-	previous := c.snapshot.Swap(s)
-	wasInUse := previous != nil && dynamic.InUse(previous)
-	if dynamic.InUse(s) || wasInUse || len(c.Requested()) > 0 {
+// cluster holds the arguments of Set.
+type cluster struct {
+	config   *model.Snapshot
+	services model.Services
+}
+
+// Set passes in the newest configuration and Services. They must be complete, because a lease that is missing from
+// them is released.
+func (c *Leases) Set(config *model.Snapshot, services model.Services) {
+	current := cluster{config: config, services: services}
+	previous := c.cluster.Swap(&current)
+	if previous != nil && *previous == current {
+		return
+	}
+	wasInUse := previous != nil && dynamic.InUse(previous.config)
+	if dynamic.InUse(config) || wasInUse || len(c.Requested()) > 0 {
 		c.Trigger.Notify()
 	}
 }
@@ -133,13 +143,14 @@ func (c *Leases) Run(ctx context.Context) error {
 
 // sync starts the requests that are due. It returns when to call it again, or the zero time.
 func (c *Leases) sync(start func(request func(context.Context) outcome)) time.Time {
-	s := c.snapshot.Load()
-	if s == nil {
+	current := c.cluster.Load()
+	if current == nil {
 		return time.Time{}
 	}
+	s := current.config
 	defer c.publish()
 	now := time.Now()
-	leases, next := c.reconcile(s, now)
+	leases, next := c.reconcile(s, current.services, now)
 	slices.SortStableFunc(leases, func(a, b *managedLease) int { return a.LastRequest().Compare(b.LastRequest()) })
 	for _, l := range leases {
 		if due := l.Due(now); due.After(now) {
@@ -180,7 +191,9 @@ func (c *Leases) finish(o outcome) {
 
 // reconcile updates c.managed, and returns the leases that this node must request. It forgets those that it can
 // leave to other nodes, and releases those that no pool lists. next is when it may have to request another one.
-func (c *Leases) reconcile(s *model.Snapshot, now time.Time) (mine []*managedLease, next time.Time) {
+func (c *Leases) reconcile(
+	s *model.Snapshot, services model.Services, now time.Time,
+) (mine []*managedLease, next time.Time) {
 	unlisted := c.managed
 	c.managed = map[string]*managedLease{}
 	conflicts := sync.OnceValue(c.conflictingIPs)
@@ -209,7 +222,7 @@ func (c *Leases) reconcile(s *model.Snapshot, now time.Time) (mine []*managedLea
 		}
 	}
 	for _, l := range unlisted { // the order does not matter
-		c.releaseIfUnused(s, l)
+		c.releaseIfUnused(services, l)
 	}
 	return mine, next
 }
@@ -225,11 +238,11 @@ func (c *Leases) conflictingIPs() map[netip.Addr]bool {
 
 // releaseIfUnused releases a lease that no pool lists. While a Service still has the IP, or a request is in
 // flight, it keeps the lease in c.managed instead, to release it later.
-func (c *Leases) releaseIfUnused(s *model.Snapshot, l *managedLease) {
+func (c *Leases) releaseIfUnused(services model.Services, l *managedLease) {
 	own := l.Own()
 	valid := own.Valid(time.Now())
-	hasIP := func(svc model.Service) bool { return slices.Contains(svc.Assigned, own.Address) }
-	inUse := valid && slices.ContainsFunc(s.Services, hasIP)
+	hasIP := func(svc *model.Service) bool { return slices.Contains(svc.Assigned, own.Address) }
+	inUse := valid && slices.ContainsFunc(slices.Collect(services.Values()), hasIP)
 	if inUse || c.isInFlight(l) {
 		c.managed[own.MAC] = l
 		return

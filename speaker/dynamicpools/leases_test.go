@@ -114,7 +114,8 @@ func (r *rig) after(d time.Duration, want ...string) {
 
 // list sets the status of the pool.
 func (r *rig) list(clients []model.NodeName, leases ...model.Lease) {
-	r.Set(&model.Snapshot{Pools: []model.Pool{{Name: "p", DHCP: &model.DHCPSource{Clients: clients, Leases: leases}}}})
+	pool := model.Pool{Name: "p", DHCP: &model.DHCPSource{Clients: clients, Leases: leases}}
+	r.Set(model.Snapshot{Pools: []model.Pool{pool}}.Split())
 }
 
 func clients(names ...model.NodeName) []model.NodeName { return names }
@@ -158,9 +159,9 @@ func TestLeases(t *testing.T) {
 		r.list(clients("n1"), granted(time.Now()))
 		r.after(time.Minute, leasedIP)
 		usesIP := model.Service{Assigned: []netip.Addr{netip.MustParseAddr(leasedIP)}}
-		r.Set(&model.Snapshot{Services: []model.Service{usesIP}}) // the pool is gone
+		r.Set(model.Snapshot{Services: []model.Service{usesIP}}.Split()) // the pool is gone
 		r.after(time.Minute)
-		r.Set(&model.Snapshot{})
+		r.Set(model.Snapshot{}.Split())
 		r.after(time.Hour, "release "+leasedIP)
 	})
 }

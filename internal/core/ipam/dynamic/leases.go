@@ -158,15 +158,14 @@ func LeasedIPs(s *model.Snapshot) (ips []netip.Addr) {
 	return ips
 }
 
-// WithoutExpiredLeases returns a version of s in which Services lack the IPs whose leases have expired. It does not
-// modify s. Speakers use it to stop announcing such IPs even while the controller or the API server is unavailable. own
-// contains the leases that this speaker obtained directly from the server, by pool name. They may be more recent than
-// those in s.
+// WithoutExpiredLeases returns the Services without the IPs whose leases in s have expired. Speakers use it to stop
+// announcing such IPs even while the controller or the API server is unavailable. own contains the leases that this
+// speaker obtained directly from the server, by pool name. They may be more recent than those in s.
 //
 // next is when the next lease expires, or the zero time if there is none.
 func WithoutExpiredLeases(
-	s *model.Snapshot, own map[string][]model.Lease, now time.Time,
-) (_ *model.Snapshot, next time.Time) {
+	s *model.Snapshot, services model.Services, own map[string][]model.Lease, now time.Time,
+) (_ model.Services, next time.Time) {
 	expired := map[netip.Addr]bool{}
 	for i := range s.Pools {
 		p := &s.Pools[i]
@@ -183,15 +182,17 @@ func WithoutExpiredLeases(
 		}
 	}
 	if len(expired) == 0 {
-		return s, next
+		return services, next
 	}
-	out := *s
-	out.Services = slices.Clone(s.Services)
-	for i := range out.Services {
-		svc := &out.Services[i]
-		svc.Assigned = without(svc.Assigned, func(ip netip.Addr) bool { return expired[ip] })
+	isExpired := func(ip netip.Addr) bool { return expired[ip] }
+	for key, svc := range services.All() {
+		if slices.ContainsFunc(svc.Assigned, isExpired) {
+			limited := *svc
+			limited.Assigned = without(svc.Assigned, isExpired)
+			services = services.With(key, &limited)
+		}
 	}
-	return &out, next
+	return services, next
 }
 
 // renewed returns the speaker's own renewal of the listed lease if that expires later, and listed otherwise.

@@ -135,7 +135,7 @@ func TestOneNodeRenews(t *testing.T) {
 			w.now = w.now.Add(30 * time.Minute)
 			w.report(0, "a", leasedIP, "")
 			w.leaseEnds(ends)
-			s, _ := dynamic.WithoutExpiredLeases(&w.Snapshot, w.nodes[0].Leases, w.now)
+			s, _ := withoutExpiredLeases(&w.Snapshot, w.nodes[0].Leases, w.now)
 			if len(s.Services[0].Assigned) == 0 {
 				t.Fatal("the node does not announce the IP")
 			}
@@ -316,7 +316,7 @@ func TestControllerIsDown(t *testing.T) {
 	w := leased(t)
 	announcesUntil := func(own map[string][]model.Lease, want time.Time) {
 		t.Helper()
-		s, next := dynamic.WithoutExpiredLeases(&w.Snapshot, own, w.now)
+		s, next := withoutExpiredLeases(&w.Snapshot, own, w.now)
 		if announces := len(s.Services[0].Assigned) > 0; announces == want.IsZero() || !next.Equal(want) {
 			t.Errorf("a speaker announces %v until %v, want until %v", s.Services[0].Assigned, next, want)
 		}
@@ -351,4 +351,11 @@ func TestStaleReports(t *testing.T) {
 	w.now = w.now.Add(5 * time.Hour)
 	w.reportSubnets(3, 0, "10.0.0.0/24") // no node can renew it
 	w.wantAllocation("a", string(reason.LeaseFailed))
+}
+
+// withoutExpiredLeases returns a snapshot as a speaker plans it.
+func withoutExpiredLeases(s *model.Snapshot, own map[string][]model.Lease, now time.Time) (*model.Snapshot, time.Time) {
+	config, services := s.Split()
+	services, next := dynamic.WithoutExpiredLeases(config, services, own, now)
+	return config.WithServices(services), next
 }
