@@ -29,11 +29,13 @@ type Options struct {
 	Setups []report.Setup
 	// Services selects the steps of growth and overload by their number of Services. The default is all.
 	Services []int
+	// Mode selects these steps by their mode. The default is both.
+	Mode report.Mode
 	// Size is FullSize for the published figures.
 	Size Size
-	// Events selects the events of the everyday benchmark.
+	// Events selects the events of the everyday and growth benchmarks.
 	Events *regexp.Regexp
-	// ProfileDir, if set, receives CPU profiles of Herald's speakers from idle, cold-start and growth.
+	// ProfileDir, if set, receives CPU profiles of Herald from idle, cold-start and growth.
 	ProfileDir string
 	// Root is the top of the source tree.
 	Root string
@@ -52,12 +54,12 @@ type Size struct {
 
 	// ServiceDivisor divides the number of Services in each step of growth and overload.
 	ServiceDivisor int
-	// UsageWindow is how long growth measures an idle or busy cluster, and how long overload observes one after the
+	// UsageWindow is how long growth measures a busy cluster, and how long overload observes one after the
 	// RecoveryTime. It is a multiple of usageRound.
 	UsageWindow time.Duration
-	// PodReplacements is how often growth replaces a Pod. It is high, because one garbage collection can cost as much
-	// as dozens of these events. AnnouncementChanges is how often growth causes each of the other events.
-	PodReplacements, AnnouncementChanges int
+	// Growth takes BaselineSamples of an idle cluster, EventSamples of a moved Pod and of a new Service, and
+	// FewEventSamples of each other event. A sample takes a sampleWindow.
+	BaselineSamples, EventSamples, FewEventSamples int
 	// ChurnTime is how long overload replaces Pods. RecoveryTime is how long the speakers get after each trigger.
 	ChurnTime, RecoveryTime time.Duration
 }
@@ -68,7 +70,8 @@ func FullSize() Size {
 		FailureSamples: 3, HangSamples: 2,
 		IdleSpeakers: 10, ColdStartSpeakers: 60,
 		IdleWindow: time.Minute, LargeClusterNodes: 1000,
-		ServiceDivisor: 1, UsageWindow: 30 * time.Second, PodReplacements: 50, AnnouncementChanges: 6,
+		ServiceDivisor: 1, UsageWindow: 30 * time.Second,
+		BaselineSamples: 5, EventSamples: 5, FewEventSamples: 3,
 		ChurnTime: 45 * time.Second, RecoveryTime: 30 * time.Second,
 	}
 }
@@ -79,7 +82,8 @@ func SmokeSize() Size {
 		FailureSamples: 1, HangSamples: 1,
 		IdleSpeakers: 3, ColdStartSpeakers: 4,
 		IdleWindow: 5 * time.Second, LargeClusterNodes: 3,
-		ServiceDivisor: 50, UsageWindow: usageRound, PodReplacements: 4, AnnouncementChanges: 1,
+		ServiceDivisor: 50, UsageWindow: usageRound,
+		BaselineSamples: 1, EventSamples: 1, FewEventSamples: 1,
 		ChurnTime: 3 * time.Second, RecoveryTime: 3 * time.Second,
 	}
 }
@@ -96,7 +100,7 @@ type benchmark struct {
 func (b benchmark) arguments(setup report.Setup) string {
 	arguments := fmt.Sprintf("%s --setup %s", b.name, setup)
 	if b.scale.Services > 0 {
-		arguments += fmt.Sprintf(" --services %d", b.scale.Services)
+		arguments += fmt.Sprintf(" --services %d --mode %s", b.scale.Services, b.scale.Mode)
 	}
 	return arguments
 }
@@ -186,6 +190,9 @@ func (o Options) validate() error {
 			return fmt.Errorf("unknown setup %q: choose from %s", setup, report.Setups())
 		}
 	}
+	if o.Mode != "" && !o.selects(func(b benchmark) bool { return b.scale.Mode == o.Mode }) {
+		return fmt.Errorf("none of the selected benchmarks has a step in mode %q: growth has L2 and BGP", o.Mode)
+	}
 	for _, n := range o.Services {
 		if !o.selects(func(b benchmark) bool { return b.scale.Services == n }) {
 			return fmt.Errorf("none of the selected benchmarks has a step with %d Services", n)
@@ -204,6 +211,10 @@ func (o Options) selects(matches func(benchmark) bool) bool {
 	})
 }
 
+func (o Options) selectsScale(s report.Scale) bool {
+	return (len(o.Services) == 0 || slices.Contains(o.Services, s.Services)) && (o.Mode == "" || o.Mode == s.Mode)
+}
+
 // selectedGroups returns the groups, reduced to the selected benchmarks, steps and setups.
 func (o Options) selectedGroups() []group {
 	var selected []group
@@ -216,7 +227,7 @@ func (o Options) selectedGroups() []group {
 		})
 		g.benchmarks = slices.DeleteFunc(g.benchmarks, func(b benchmark) bool {
 			isStep := b.scale.Services > 0
-			return isStep && len(o.Services) > 0 && !slices.Contains(o.Services, b.scale.Services)
+			return isStep && !o.selectsScale(b.scale)
 		})
 		g.setups = slices.DeleteFunc(slices.Clone(g.setups), func(s report.Setup) bool {
 			return len(o.Setups) > 0 && !slices.Contains(o.Setups, s)

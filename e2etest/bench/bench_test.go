@@ -50,7 +50,23 @@ func TestFleetOnlyGrows(t *testing.T) {
 	for _, b := range o.selectedGroups()[0].benchmarks {
 		got = append(got, fmt.Sprintf("%s %s %d", b.name, b.scale.Mode, b.scale.Services))
 	}
-	want := []string{"growth BGP 4000", "growth L2 4000", "overload L2 4000", "growth L2 10000", "overload L2 10000"}
+	want := []string{
+		"growth BGP 4000", "growth L2 4000", "overload L2 4000",
+		"growth BGP 10000", "growth L2 10000", "overload L2 10000",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("steps (-want +got):\n%s", diff)
+	}
+}
+
+func TestSelectionByMode(t *testing.T) {
+	t.Parallel()
+	o := Options{Benchmarks: []string{"growth"}, Services: []int{100, 10000}, Mode: report.L2}
+	var got []report.Scale
+	for _, b := range o.selectedGroups()[0].benchmarks {
+		got = append(got, b.scale)
+	}
+	want := []report.Scale{{Mode: report.L2, Services: 100}, {Mode: report.L2, Services: 10000}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("steps (-want +got):\n%s", diff)
 	}
@@ -60,8 +76,8 @@ func TestEventCostExcludesIdleUsage(t *testing.T) {
 	t.Parallel()
 	idle := cpuUsage{speaker: 10, controller: 4, window: time.Minute}
 	busy := cpuUsage{speaker: 25, controller: 3, window: 20 * time.Second}
-	if speaker, controller := busy.millisecondsPerEvent(idle, 10); speaker != 30 || controller != 0 {
-		t.Errorf("got %v ms for a speaker and %v ms for the controller, want 30 and 0", speaker, controller)
+	if speaker, controller := busy.millisecondsPerEvent(idle, 10); speaker != 30 || controller != -2 {
+		t.Errorf("got %v ms for a speaker and %v ms for the controller, want 30 and -2", speaker, controller)
 	}
 }
 
@@ -87,6 +103,7 @@ func TestInvalidSelection(t *testing.T) {
 		`unknown benchmark "idel"`: {Benchmarks: []string{"idle", "idel"}},
 		`unknown setup "slow"`:     {Setups: []report.Setup{"slow"}},
 		"step with 100 Services":   {Benchmarks: []string{"overload"}, Services: []int{100, 4000}},
+		`step in mode "BGP"`:       {Benchmarks: []string{"overload"}, Mode: report.BGP},
 		"do not support":           {Benchmarks: []string{"large-cluster"}, Setups: []report.Setup{report.Fast}},
 	} {
 		if err := o.validate(); err == nil || !strings.Contains(err.Error(), want) {

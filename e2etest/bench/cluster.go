@@ -79,6 +79,9 @@ func startCluster(
 		}
 		c.speakerBinary = labOpts.Images["metallb/speaker"]
 	}
+	if c.profiling() {
+		labOpts.ChartValues = append(labOpts.ChartValues, "controller.extraArgs={"+pprofFlag+"}")
+	}
 	if c.Lab, err = lab.Up(ctx, labOpts); err != nil {
 		return nil, err
 	}

@@ -50,6 +50,11 @@ type fleet struct {
 	// localNodes are the nodes with a Pod of localService, and lastPodIP is the IP of its newest Pod.
 	localNodes []hollowNode
 	lastPodIP  netip.Addr
+	// labels counts the calls of labelNode.
+	labels int
+	// poolExtended is true while the pool contains extraRange. formerPoolSize is its size before the last edit.
+	poolExtended   bool
+	formerPoolSize int64
 }
 
 func fleetLab() lab.Options {
@@ -63,10 +68,12 @@ func fleetLab() lab.Options {
 func fleetBenchmarks() []benchmark {
 	var steps []benchmark
 	for _, s := range report.GrowthScales() {
-		steps = append(steps, fleetBenchmark("growth", s, (*fleet).measureEvents))
+		steps = append(steps, fleetBenchmark("growth", s, (*fleet).measureGrowth))
 	}
 	for _, s := range report.SizingScales() {
-		steps = append(steps, fleetBenchmark("growth", s, (*fleet).measureSizing))
+		if !slices.Contains(report.GrowthScales(), s) {
+			steps = append(steps, fleetBenchmark("growth", s, (*fleet).measureGrowth))
+		}
 	}
 	for _, s := range report.OverloadScales() {
 		steps = append(steps, fleetBenchmark("overload", s, (*fleet).measureOverload))

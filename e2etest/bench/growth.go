@@ -20,109 +20,104 @@ const (
 	churnInterval = time.Second / 3
 	// usageRound divides the usage window. In each round, a busy cluster also moves one Pod and gains one Service.
 	usageRound = 10 * time.Second
-	// announcementInterval separates events that change an announcement. It outlasts the conflict probe, and the
-	// delayed status updates and saves that follow, which two events would otherwise share.
-	announcementInterval = 8 * time.Second
-	// eventTail extends the measurement after the last event, to include delayed announcements and status updates.
-	eventTail = 5 * time.Second
+	// sampleWindow is how long it takes to measure one sample. It outlasts the conflict probe, and the delayed status
+	// updates and saves that follow, which two events would otherwise share.
+	sampleWindow = 8 * time.Second
+	// busyName selects the measurement of a busy cluster, like the name of an event.
+	busyName = "busy"
 )
 
-// An event is a change to the cluster whose cost is measured.
-type event struct {
-	// name is part of the file names of profiles.
-	name    string
-	metrics report.CPUMetrics
-	count   int
-	// interval is long enough to keep a load balancer from handling several events in one batch.
-	interval time.Duration
-	cause    func(context.Context) error
-	// awaitEffect, if set, keeps a load balancer that ignores the event from looking cheap.
-	awaitEffect func(context.Context) error
-}
-
-func (f *fleet) events() []event {
-	size := f.opts.Size
-	return []event{
-		{
-			name: "pod-replaced", metrics: report.PodReplaced(),
-			count: size.PodReplacements, interval: 500 * time.Millisecond,
-			cause: f.replacePods,
-		},
-		{
-			name: "pod-moved", metrics: report.PodMoved(),
-			count: size.AnnouncementChanges, interval: announcementInterval,
-			cause: f.movePod, awaitEffect: f.awaitLocalService,
-		},
-		{
-			name: "service-added", metrics: report.ServiceAdded(),
-			count: size.AnnouncementChanges, interval: announcementInterval,
-			cause: f.addService, awaitEffect: f.awaitNewest,
-		},
-	}
-}
-
-func (f *fleet) replacePods(ctx context.Context) error { return f.runPodsOn(ctx, f.localNodes) }
-
-// movePod replaces the Pod of localService with one on the next node.
-func (f *fleet) movePod(ctx context.Context) error {
-	current := slices.Index(f.nodes, f.localNodes[0])
-	next := f.nodes[(current+1)%len(f.nodes)]
-	return f.runPodsOn(ctx, []hollowNode{next})
-}
-
-func (f *fleet) addService(ctx context.Context) error { return f.addServices(ctx, 1) }
-
-// awaitNewest waits until the newest Service is announced.
-func (f *fleet) awaitNewest(ctx context.Context) error {
-	return f.awaitAnnounced(ctx, f.nodes, f.vips[len(f.vips)-1])
-}
-
-// measureEvents records the idle CPU usage, and the CPU time that each kind of event adds to it.
-func (f *fleet) measureEvents(ctx context.Context, s report.Scale) error {
+// measureGrowth records the idle CPU usage, and whatever else is published for the scale.
+func (f *fleet) measureGrowth(ctx context.Context, s report.Scale) error {
 	idle, err := f.measureIdle(ctx, s)
 	if err != nil {
 		return err
 	}
-	for _, e := range f.events() {
-		name := fmt.Sprintf("growth-%s-%d-%s", s.Mode, s.Services, e.name)
-		awaitProfiles := f.startProfiles(ctx, name, f.nodes, time.Duration(e.count)*e.interval)
-		busy, err := f.measureCPU(func() error { return e.repeat(ctx) })
-		awaitProfiles()
-		if err != nil {
-			return err
+	if slices.Contains(report.GrowthScales(), s) {
+		for _, e := range f.events() {
+			if err := f.measureEvent(ctx, s, e, idle); err != nil {
+				return err
+			}
 		}
-		speaker, controller := busy.millisecondsPerEvent(idle, e.count)
-		f.recordCPU(s, e.metrics, speaker, controller)
+	}
+	if slices.Contains(report.SizingScales(), s) && f.opts.Events.MatchString(busyName) {
+		return f.measureBusy(ctx, s)
 	}
 	return nil
 }
 
-// repeat causes the event e.count times, and then waits for eventTail.
-func (e event) repeat(ctx context.Context) error {
-	for range e.count {
+// measureIdle records the mean usage of several windows, and returns the median as a baseline. Go collects garbage
+// every two minutes even in an idle process, and a baseline that included a collection would make events look free.
+func (f *fleet) measureIdle(ctx context.Context, s report.Scale) (cpuUsage, error) {
+	rest := func() error { return wait.Sleep(ctx, sampleWindow) }
+	windows, err := f.measureWindows(ctx, s, "idle", f.opts.Size.BaselineSamples, rest)
+	if err != nil {
+		return cpuUsage{}, err
+	}
+	var speaker, controller []float64
+	for _, w := range windows {
+		speaker = append(speaker, w.speaker)
+		controller = append(controller, w.controller)
+	}
+	f.logf("idle millicores in each window: speaker %.2f, controller %.2f", speaker, controller)
+	f.recordCPU(s, report.IdleCPU(), mean(speaker), mean(controller))
+	return cpuUsage{speaker: report.Median(speaker), controller: report.Median(controller)}, nil
+}
+
+// measureEvent records the CPU time that an event adds to the idle usage, with a sample for each window. The tables
+// show the median, which ignores a window with a garbage collection.
+func (f *fleet) measureEvent(ctx context.Context, s report.Scale, e event, idle cpuUsage) error {
+	windows, err := f.measureWindows(ctx, s, e.name, e.samples, func() error { return e.fillWindow(ctx) })
+	if err != nil {
+		return err
+	}
+	speaker := make([]float64, len(windows))
+	controller := make([]float64, len(windows))
+	for i, w := range windows {
+		speaker[i], controller[i] = w.millisecondsPerEvent(idle, e.perWindow)
+	}
+	f.record(e.metrics.Speaker.At(s), speaker...)
+	f.record(e.metrics.Controller.At(s), controller...)
+	f.logf("median of %s: speaker %.1f ms, controller %.1f ms",
+		e.name, report.Median(speaker), report.Median(controller))
+	return nil
+}
+
+// measureWindows runs an activity that lasts a sampleWindow n times, and returns the usage during each run.
+func (f *fleet) measureWindows(
+	ctx context.Context, s report.Scale, name string, n int, activity func() error,
+) (windows []cpuUsage, err error) {
+	profile := fmt.Sprintf("growth-%s-%d-%s", s.Mode, s.Services, name)
+	awaitProfiles := f.startProfiles(ctx, profile, f.nodes, time.Duration(n)*sampleWindow)
+	defer awaitProfiles()
+	windows = make([]cpuUsage, n)
+	for i := range windows {
+		if windows[i], err = f.measureCPU(activity); err != nil {
+			return nil, err
+		}
+	}
+	return windows, nil
+}
+
+// fillWindow causes the event at even intervals for a sampleWindow.
+func (e event) fillWindow(ctx context.Context) error {
+	for range e.perWindow {
 		if err := e.cause(ctx); err != nil {
 			return err
 		}
-		// Sleeping first usually leaves a single check, whose ARP requests add next to nothing to the cost.
-		if err := wait.Sleep(ctx, e.interval); err != nil {
-			return err
-		}
-		if e.awaitEffect == nil {
-			continue
-		}
-		if err := e.awaitEffect(ctx); err != nil {
+		if err := wait.Sleep(ctx, sampleWindow/time.Duration(e.perWindow)); err != nil {
 			return err
 		}
 	}
-	return wait.Sleep(ctx, eventTail)
+	if e.awaitEffect == nil {
+		return nil
+	}
+	// Sleeping first usually leaves a single check, whose ARP requests add next to nothing to the cost.
+	return e.awaitEffect(ctx)
 }
 
-// measureSizing records the idle and busy CPU usage, from which docs/benchmarks.md#large-clusters derives the CPU
-// requests.
-func (f *fleet) measureSizing(ctx context.Context, s report.Scale) error {
-	if _, err := f.measureIdle(ctx, s); err != nil {
-		return err
-	}
+// measureBusy records the CPU usage from which docs/benchmarks.md#large-clusters derives the CPU requests.
+func (f *fleet) measureBusy(ctx context.Context, s report.Scale) error {
 	busy, err := f.measureCPU(func() error { return f.keepBusy(ctx) })
 	if err != nil {
 		return err
@@ -135,7 +130,7 @@ func (f *fleet) measureSizing(ctx context.Context, s report.Scale) error {
 	return nil
 }
 
-// keepBusy mixes all three kinds of events for the usage window.
+// keepBusy replaces and moves Pods, and adds Services, for the usage window.
 func (f *fleet) keepBusy(ctx context.Context) error {
 	for range f.opts.Size.UsageWindow / usageRound {
 		for _, cause := range []func(context.Context) error{f.movePod, f.addService} {
@@ -163,22 +158,6 @@ func (f *fleet) churn(ctx context.Context, d time.Duration) error {
 		}
 	}
 	return nil
-}
-
-// measureIdle records the mean usage of several rounds, and returns the median as a baseline. Go collects garbage every
-// two minutes even in an idle process, and a baseline that included a collection would make events look free.
-func (f *fleet) measureIdle(ctx context.Context, s report.Scale) (cpuUsage, error) {
-	var speaker, controller []float64
-	for range f.opts.Size.UsageWindow / usageRound {
-		idle, err := f.measureCPU(func() error { return wait.Sleep(ctx, usageRound) })
-		if err != nil {
-			return cpuUsage{}, err
-		}
-		speaker = append(speaker, idle.speaker)
-		controller = append(controller, idle.controller)
-	}
-	f.recordCPU(s, report.IdleCPU(), mean(speaker), mean(controller))
-	return cpuUsage{speaker: report.Median(speaker), controller: report.Median(controller), window: usageRound}, nil
 }
 
 func mean(values []float64) float64 { return sum(values) / float64(len(values)) }
@@ -215,10 +194,10 @@ func (f *fleet) measureCPU(activity func() error) (cpuUsage, error) {
 }
 
 // millisecondsPerEvent divides the CPU time in excess of the idle usage among the events of the window. Noise can make
-// the excess negative, which counts as zero.
+// the excess negative.
 func (u cpuUsage) millisecondsPerEvent(idle cpuUsage, events int) (speaker, controller float64) {
 	secondsPerEvent := u.window.Seconds() / float64(events)
-	speaker = max(0, u.speaker-idle.speaker) * secondsPerEvent
-	controller = max(0, u.controller-idle.controller) * secondsPerEvent
+	speaker = (u.speaker - idle.speaker) * secondsPerEvent
+	controller = (u.controller - idle.controller) * secondsPerEvent
 	return speaker, controller
 }

@@ -171,7 +171,7 @@ func (c *cluster) speakerCommand(ctx context.Context, n hollowNode) (*exec.Cmd, 
 	argv := []string{"sh", "-c", `exec "$@" >"$0" 2>&1`, logFile, c.speakerBinary}
 	argv = append(argv, args...)
 	if c.profiling() {
-		argv = append(argv, "--pprof-bind-address="+pprofAddress)
+		argv = append(argv, pprofFlag)
 	}
 	cmd, err := c.Command(ctx, n.name, argv...)
 	if err != nil {

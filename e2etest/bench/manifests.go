@@ -13,6 +13,8 @@ import (
 
 const (
 	namespace = "metallb-system"
+	// resourceName is the name of each of the load balancer's custom resources.
+	resourceName = "bench"
 	// l2Range is a part of the lab's default subnet.
 	l2Range = "192.168.2.128/27"
 )
@@ -22,9 +24,9 @@ func resource(version, kind, spec string) string {
 	return fmt.Sprintf(`
 apiVersion: metallb.io/%s
 kind: %s
-metadata: {name: bench, namespace: %s}
+metadata: {name: %s, namespace: %s}
 spec: {%s}
-`, version, kind, namespace, spec)
+`, version, kind, resourceName, namespace, spec)
 }
 
 // joinManifests returns a YAML stream. Each manifest must begin and end with a newline.

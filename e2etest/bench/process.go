@@ -19,13 +19,9 @@ type process string
 
 // processes returns the lab's processes that were started under this name.
 func (c *cluster) processes(name string) []process {
-	dirs, _ := filepath.Glob(filepath.Join(c.ProcDir(), "[0-9]*")) // The pattern is valid.
 	var found []process
-	for _, dir := range dirs {
-		argv0, _, _ := strings.Cut(process(dir).read("cmdline"), "\x00")
-		if filepath.Base(argv0) == name {
-			found = append(found, process(dir))
-		}
+	for _, p := range c.Processes(name) {
+		found = append(found, process(p))
 	}
 	return found
 }

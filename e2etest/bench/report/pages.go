@@ -52,7 +52,7 @@ func renderFiles(root string) (map[string]string, error) {
 			"idle":        rs.details(L2Setups(), SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
 			"cold-start":  rs.details(L2Setups(), ColdStart, ColdStartOwners),
 
-			"growth":         rs.cpuTable(GrowthScales(), IdleCPU(), PodReplaced(), PodMoved(), ServiceAdded()),
+			"growth":         rs.growthTable(L2) + "\n" + rs.growthTable(BGP),
 			"sizing":         rs.cpuTable(SizingScales(), IdleCPU(), BusyCPU()),
 			"overload-early": rs.overloadTable(EarlyMoves, EarlyUnanswered),
 			"overload-late":  rs.overloadTable(LateMoves, LateUnanswered),

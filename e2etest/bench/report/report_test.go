@@ -96,6 +96,23 @@ func TestScaleTables(t *testing.T) {
 	}
 }
 
+func TestGrowthTable(t *testing.T) {
+	t.Parallel()
+	s := Scale{Mode: BGP, Services: 4000}
+	rs := Results{
+		{Metric: PodMoved().Speaker.At(s), Setup: Default, Samples: []float64{4, 120, 5}},
+		{Metric: PodMoved().Controller.At(s), Setup: Default, Samples: []float64{-0.4, 0.3, -0.2}},
+		{Metric: PodMoved().Speaker.At(s), Setup: MetalLB, Samples: []float64{14}},
+		{Metric: PodMoved().Controller.At(s), Setup: MetalLB, Samples: []float64{3}},
+	}
+	const want = `| **Herald**: a Pod is replaced | not measured | not measured | not measured |
+| **Herald**: a Pod moves | not measured | 5.0 ms / 0.0 ms | not measured |
+| MetalLB 0.16, native | not measured | 14.0 ms / 3.0 ms | not measured |`
+	if table := rs.growthTable(BGP); !strings.Contains(table, want) {
+		t.Errorf("the rows\n%s\nare missing from:\n%s", want, table)
+	}
+}
+
 func TestCommandTable(t *testing.T) {
 	t.Parallel()
 	cpu, memory := Command{Line: "dump"}.Metrics(BGP, ClusterSizes()[1], Live)

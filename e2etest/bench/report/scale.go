@@ -5,6 +5,7 @@ package report
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -26,14 +27,16 @@ type Scale struct {
 	Millicores int
 }
 
-// GrowthScales returns the scales at which the cost of each event is measured.
+// growthSizes returns the numbers of Services at which the cost of each event is measured.
+func growthSizes() []int { return []int{100, 4000, 10000} }
+
+// GrowthScales returns each of these sizes in each mode.
 func GrowthScales() []Scale {
-	return []Scale{
-		{Mode: L2, Services: 100},
-		{Mode: L2, Services: 4000},
-		{Mode: BGP, Services: 100},
-		{Mode: BGP, Services: 4000},
+	var scales []Scale
+	for _, services := range growthSizes() {
+		scales = append(scales, Scale{Mode: L2, Services: services}, Scale{Mode: BGP, Services: services})
 	}
+	return scales
 }
 
 // SizingScales returns the scales for which CPU requests are recommended.
@@ -121,6 +124,12 @@ func PodMoved() CPUMetrics { return eventMetrics("pod_moved", "a Pod moves") }
 // ServiceAdded is the cost of a new Service.
 func ServiceAdded() CPUMetrics { return eventMetrics("service_added", "a Service is created") }
 
+// NodeLabeled is the cost of a new node label that no selector uses.
+func NodeLabeled() CPUMetrics { return eventMetrics("node_labeled", "a node gets an unused label") }
+
+// PoolEdited is the cost of adding an unused range to a pool, or of removing it.
+func PoolEdited() CPUMetrics { return eventMetrics("pool_edited", "a pool is edited") }
+
 // ScaleSetups returns the setups that the growth and overload benchmarks compare.
 func ScaleSetups() []Setup { return []Setup{Default, MetalLB} }
 
@@ -155,6 +164,32 @@ func (rs Results) cpuTable(scales []Scale, activities ...CPUMetrics) string {
 		}
 	}
 	return markdown(table)
+}
+
+// growthTable returns the table of one mode, with a row for each activity and a column for each size.
+func (rs Results) growthTable(mode Mode) string {
+	titles := []string{string(mode) + " mode"}
+	for _, services := range growthSizes() {
+		titles = append(titles, thousands(services)+" Services")
+	}
+	table := [][]string{titles}
+	for _, a := range []CPUMetrics{IdleCPU(), PodReplaced(), PodMoved(), ServiceAdded(), NodeLabeled(), PoolEdited()} {
+		table = append(table, append([]string{"**Herald**: " + a.title}, rs.growthCells(Default, mode, a)...))
+		metalLB := rs.growthCells(MetalLB, mode, a)
+		if slices.ContainsFunc(metalLB, func(cell string) bool { return cell != notMeasured }) {
+			table = append(table, append([]string{MetalLB.title()}, metalLB...))
+		}
+	}
+	return markdown(table)
+}
+
+func (rs Results) growthCells(setup Setup, mode Mode, a CPUMetrics) []string {
+	var cells []string
+	for _, services := range growthSizes() {
+		s := Scale{Mode: mode, Services: services}
+		cells = append(cells, rs.pairCell(setup, a.Speaker.At(s), a.Controller.At(s)))
+	}
+	return cells
 }
 
 // overloadTable returns a table with the moves and the unanswered requests of one period, for each scale and trigger.

@@ -67,12 +67,12 @@ func (m Metric) format(value float64) string {
 	return strconv.FormatFloat(value, 'f', m.row().decimals, 64)
 }
 
-// figure returns the median with its unit.
+// figure returns the median with its unit. Noise can make the cost of a cheap event negative, which counts as zero.
 func (r Result) figure() string {
 	if len(r.Samples) == 0 {
 		return notMeasured
 	}
-	text := r.Metric.format(r.median()) + r.Metric.row().unit
+	text := r.Metric.format(max(0, r.median())) + r.Metric.row().unit
 	if r.TimedOut {
 		return "over " + text
 	}

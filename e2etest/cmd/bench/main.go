@@ -34,8 +34,9 @@ func main() {
 type flags struct {
 	setups                []string
 	services              []int
+	mode                  string
 	events, profileDir    string
-	speakers              uint16
+	speakers, samples     uint16
 	render, noSave, smoke bool
 }
 
@@ -52,12 +53,14 @@ func command() *cobra.Command {
 	set := cmd.Flags()
 	set.StringSliceVar(&f.setups, "setup", nil, "measure only these setups: default, fast, metallb or metallb-frr-k8s")
 	set.IntSliceVar(&f.services, "services", nil, "run only the steps of growth and overload with this many Services")
+	set.StringVar(&f.mode, "mode", "", "run only the steps of growth and overload in this mode: L2 or BGP")
 	set.BoolVar(&f.render, "render", false, "update the pages from the stored results, without measuring")
 	set.BoolVar(&f.noSave, "no-save", false, "only print the results")
 	set.BoolVar(&f.smoke, "smoke", false, "take one sample, with few speakers and Services; implies --no-save")
 	set.Uint16Var(&f.speakers, "speakers", 0, "run idle and cold-start with this many speakers; implies --no-save")
-	set.StringVar(&f.profileDir, "profile", "", "`directory` for CPU profiles of speakers; implies --no-save")
-	set.StringVar(&f.events, "events", ".*", "regular expression for the events of the everyday benchmark")
+	set.Uint16Var(&f.samples, "samples", 0, "take this many samples of each event in growth; implies --no-save")
+	set.StringVar(&f.profileDir, "profile", "", "`directory` for CPU profiles of Herald; implies --no-save")
+	set.StringVar(&f.events, "events", ".*", "regular expression for the events of everyday and growth")
 	return cmd
 }
 
@@ -73,7 +76,7 @@ func (f flags) run(ctx context.Context, names []string) error {
 		return errors.New("creating network namespaces requires root: run it with sudo")
 	}
 	o := bench.Options{
-		Benchmarks: names, Services: f.services, Size: f.size(),
+		Benchmarks: names, Services: f.services, Mode: report.Mode(f.mode), Size: f.size(),
 		ProfileDir: f.profileDir, Root: root, Log: os.Stdout,
 	}
 	if o.Events, err = regexp.Compile("^(" + f.events + ")$"); err != nil {
@@ -95,7 +98,7 @@ func (f flags) run(ctx context.Context, names []string) error {
 
 // saves reports whether to publish the results. A run that departs from the published method is never saved.
 func (f flags) saves() bool {
-	return !f.noSave && !f.smoke && f.speakers == 0 && f.profileDir == ""
+	return !f.noSave && !f.smoke && f.speakers == 0 && f.samples == 0 && f.profileDir == ""
 }
 
 func (f flags) size() bench.Size {
@@ -106,6 +109,10 @@ func (f flags) size() bench.Size {
 	if f.speakers > 0 {
 		size.IdleSpeakers = int(f.speakers)
 		size.ColdStartSpeakers = int(f.speakers)
+	}
+	if f.samples > 0 {
+		size.EventSamples = int(f.samples)
+		size.FewEventSamples = int(f.samples)
 	}
 	return size
 }
