@@ -33,7 +33,9 @@ type Responder interface {
 	// Lease lets the responder answer until the given time, unless a later call extends it. If the Engine stalls, the
 	// node therefore stops answering before another node takes over.
 	Lease(until time.Time)
-	// State returns the VIPs that it answers for, and the conflicts that it has noticed.
+	// Status returns the VIPs that it answers for, and the conflicts that it has noticed.
+	Status() l2.Status
+	// State returns the Status with the packet counters. It visits all VIPs.
 	State() l2.State
 	// SendProbe sends an ARP request or a neighbour solicitation to another host.
 	SendProbe(l2.Packet)

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/heraldlb/herald/internal/core/table"
 )
 
 // Machine is the ARP and NDP state machine of a node. It is not safe for concurrent use.
@@ -21,6 +23,8 @@ type Machine struct {
 	interfaces []int     // indices of the targets' interfaces
 	cursor     int       // index in order at which Tick continues
 	setCount   uint64    // number of calls of Set
+
+	statuses table.Map[netip.Addr, *VIPStatus] // from the last Status
 
 	routers map[int]*router // by the index of the interface
 

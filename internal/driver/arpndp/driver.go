@@ -167,7 +167,14 @@ func (d *Driver) leased(now time.Time) bool {
 	return now.Before(*until) && now.Round(0).Before(until.Round(0))
 }
 
-// State returns the observed state of all VIPs, and the conflicts.
+// Status returns the status of all VIPs, and the conflicts.
+func (d *Driver) Status() l2.Status {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.machine.Status()
+}
+
+// State returns the Status with the packet counters. It visits all VIPs.
 func (d *Driver) State() l2.State {
 	d.mu.Lock()
 	defer d.mu.Unlock()

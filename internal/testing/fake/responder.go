@@ -4,16 +4,19 @@ package fake
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/table"
 )
 
 // Responder is a failover.Responder that announces its VIPs at once. No other host answers its probes.
 type Responder struct {
-	mu      sync.Mutex // guards desired
+	mu      sync.Mutex // guards all below
 	desired l2.Desired
+	status  l2.Status
 }
 
 // Set implements failover.Responder.
@@ -35,6 +38,19 @@ func (r *Responder) State() (s l2.State) {
 		last.Interfaces = append(last.Interfaces, a.Interface.Name)
 	}
 	return s
+}
+
+// Status implements failover.Responder.
+func (r *Responder) Status() l2.Status {
+	vips := map[netip.Addr]*l2.VIPStatus{}
+	for _, vip := range r.State().Addresses {
+		vips[vip.IP] = &l2.VIPStatus{IP: vip.IP, Interfaces: vip.Interfaces}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	equal := func(a, b *l2.VIPStatus) bool { return slices.Equal(a.Interfaces, b.Interfaces) }
+	r.status.VIPs = r.status.VIPs.Like(table.Of(vips), equal)
+	return r.status
 }
 
 // Interfaces returns the names of the interfaces on which the node answers for a VIP.
