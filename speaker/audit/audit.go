@@ -186,7 +186,7 @@ func (s *State) visitBGP(visit func(a announcement, interfaces []string)) {
 			model.IPv6: desired.Key.V6 && !s.Sessions[j].Unsent[model.IPv6],
 		}
 	}
-	for _, svc := range s.Routes.Services {
+	for svc := range s.Routes.Services.Values() {
 		for _, ip := range svc.Addresses {
 			if slices.ContainsFunc(svc.Peers, func(peer string) bool { return carries[peer][model.FamilyOf(ip)] }) {
 				visit(announcement{service: svc.Service, ip: ip, protocol: announce.ProtocolBGP}, nil)
@@ -217,10 +217,7 @@ func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
 // whyNotAdvertised explains why a route is missing although the plan allows it. If the Service is among the desired
 // routes, no established session carries it. Otherwise the readiness gate (package readiness) is holding it back.
 func (s *State) whyNotAdvertised(a announcement) reason.Code {
-	passedGate := slices.ContainsFunc(s.Routes.Services, func(svc bgp.ServicePeers) bool {
-		return svc.Service == a.service
-	})
-	if passedGate {
+	if s.Routes.Services.Get(a.service) != nil {
 		return reason.NoSession
 	}
 	return reason.ProxyNotReady

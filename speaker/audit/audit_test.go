@@ -43,7 +43,7 @@ func announcing() (*model.Snapshot, *audit.State) {
 		Interfaces: []string{"eth0", "eth1"},
 		Routes: bgp.Desired{
 			Sessions: []bgp.Session{{Peer: "tor", Key: bgp.Key{V6: true}}},
-			Services: []bgp.ServicePeers{{Service: web, Addresses: []netip.Addr{vip}, Peers: []string{"tor"}}},
+			Services: bgp.Services{}.With(web, &bgp.ServicePeers{Service: web, Addresses: []netip.Addr{vip}, Peers: []string{"tor"}}),
 		},
 		Sessions: []bgp.SessionState{{Peer: "tor", State: bgp.Established}},
 	}
@@ -110,7 +110,7 @@ func TestWithdrawals(t *testing.T) {
 			want: line("withdrew", "bgp", "NoSession"),
 		},
 		"eligible again, but held by the readiness gate": {
-			node: func(s *audit.State) { s.Routes.Services = nil },
+			node: func(s *audit.State) { s.Routes.Services = bgp.Services{} },
 			want: line("withdrew", "bgp", "ProxyNotReady"),
 		},
 		"family not sent": {

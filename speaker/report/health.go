@@ -81,8 +81,8 @@ func eachVIP(p Plan, n *Node, visit func(vip netip.Addr, named []string)) {
 			unchecked[svc.Key] = true
 		}
 	}
-	for i := range n.Routes.Services {
-		if routed := &n.Routes.Services[i]; !unchecked[routed.Service] {
+	for routed := range n.Routes.Services.Values() {
+		if !unchecked[routed.Service] {
 			for _, vip := range routed.Addresses {
 				visit(vip, nil)
 			}

@@ -68,7 +68,7 @@ func TestForwardingOff(t *testing.T) {
 	t.Parallel()
 	onlyBGP := func(s *model.Snapshot, n *report.Node) {
 		s.L2Advertisements = nil
-		n.Routes.Services = []bgp.ServicePeers{{Addresses: []netip.Addr{netip.MustParseAddr("2001:db8::1")}}}
+		n.Routes.Services = bgp.Services{}.With(model.ServiceKey{}, &bgp.ServicePeers{Addresses: []netip.Addr{netip.MustParseAddr("2001:db8::1")}})
 	}
 	for _, tt := range []struct {
 		name   string

@@ -187,7 +187,7 @@ func TestReportsDrained(t *testing.T) {
 	t.Parallel()
 	synced := election.Status{Synced: true}
 	oneSent := status.Sessions{States: []bgp.SessionState{{Peer: "tor", State: bgp.Established, Prefixes: 1}}}
-	oneService := bgp.Desired{Services: make([]bgp.ServicePeers, 1)}
+	oneService := bgp.Desired{Services: bgp.Services{}.With(model.ServiceKey{}, &bgp.ServicePeers{})}
 	oneDesired := bgp.Desired{Sessions: []bgp.Session{{Peer: "tor", Routes: make([]bgp.Route, 1)}}}
 	for name, tc := range map[string]struct {
 		node      report.Node

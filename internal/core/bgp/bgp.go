@@ -26,14 +26,18 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/table"
 )
 
 // Desired is the whole desired BGP state of a node.
 type Desired struct {
 	Sessions []Session // sorted by Peer
-	// Services are the Services that the node has announcements for, sorted.
-	Services []ServicePeers
+	// Services are the Services that the node has announcements for.
+	Services Services
 }
+
+// Services is a table of ServicePeers.
+type Services = table.Map[model.ServiceKey, *ServicePeers]
 
 // ServicePeers says which routers get routes for a Service.
 type ServicePeers struct {

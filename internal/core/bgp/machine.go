@@ -56,7 +56,7 @@ type Machine struct {
 	queue           []Message // to send before any changed routes
 	end             *End      // nil while the connection lasts
 
-	table table
+	table adjRIBOut
 }
 
 // End describes why a connection ends, and how to close it.

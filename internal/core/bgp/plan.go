@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/sorted"
+	"github.com/heraldlb/herald/internal/core/table"
 )
 
 // bytesPerEndpoint is the bandwidth that one endpoint stands for: 1 Mbit/s, in the unit of the link bandwidth
@@ -290,20 +291,19 @@ func (p *planner) attributes(sources []announce.Announcement, shuttingDown bool)
 	return out
 }
 
-// services returns which of the sessions get routes for which Service, sorted by Service.
-func (p *planner) services(sessions []Session) []ServicePeers {
-	out := slices.Grow([]ServicePeers(nil), len(p.announcements))
-	for _, a := range p.announcements { // those of one Service are adjacent
-		if len(out) == 0 || out[len(out)-1].Service != a.Service {
-			out = append(out, ServicePeers{Service: a.Service})
+// services returns which of the sessions get routes for which Service.
+func (p *planner) services(sessions []Session) Services {
+	out := map[model.ServiceKey]*ServicePeers{}
+	for _, a := range p.announcements {
+		if out[a.Service] == nil {
+			out[a.Service] = &ServicePeers{Service: a.Service}
 		}
-		p.addAnnouncement(&out[len(out)-1], a, sessions)
+		p.addAnnouncement(out[a.Service], a, sessions)
 	}
-	for i := range out {
-		out[i].normalize()
+	for _, sp := range out { // in any order
+		sp.normalize()
 	}
-	slices.SortFunc(out, func(a, b ServicePeers) int { return a.Service.Compare(b.Service) })
-	return out
+	return table.Of(out)
 }
 
 // addAnnouncement adds the IP of an announcement to its Service, with the sessions that get a route for it.

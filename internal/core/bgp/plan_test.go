@@ -305,14 +305,14 @@ func TestPlanSessions(t *testing.T) {
 	if got := bgp.Plan(&s, "unknown", nil, bgp.Inputs{Secret: noSecret}); len(got.Sessions) != 0 {
 		t.Errorf("an unknown node wants %+v", got)
 	}
-	wantServices := []bgp.ServicePeers{
+	wantServices := []*bgp.ServicePeers{
 		{
 			Service:   model.ServiceKey{Namespace: "d", Name: "a"},
 			Addresses: []netip.Addr{addr("198.51.100.1")},
 			Peers:     []string{"full", "tor"},
 		},
 	}
-	if diff := cmp.Diff(wantServices, w.Services, compare); diff != "" {
+	if diff := cmp.Diff(wantServices, slices.Collect(w.Services.Values()), compare); diff != "" {
 		t.Errorf("services (-want +got):\n%s", diff)
 	}
 }
@@ -658,7 +658,8 @@ func TestFamilyWithoutSession(t *testing.T) {
 			s.BGPAdvertisements = ads
 		}
 		w := plan(&s)
-		got := fmt.Sprint(w.Services[0].Addresses, w.Services[0].Uncarried)
+		first := slices.Collect(w.Services.Values())[0]
+		got := fmt.Sprint(first.Addresses, first.Uncarried)
 		if diff := cmp.Diff(fmt.Sprint(tt.addresses, tt.uncarried), got); diff != "" {
 			t.Errorf("%+v (-want +got):\n%s", tt, diff)
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// table is the Adj-RIB-Out of a session (RFC 4271, section 3.2). It turns the difference between the desired routes and
-// those that were sent into UPDATE messages.
-type table struct {
+// adjRIBOut is the Adj-RIB-Out of a session (RFC 4271, section 3.2). It turns the difference between the desired routes
+// and those that were sent into UPDATE messages.
+type adjRIBOut struct {
 	desired, sent []Route     // sorted by prefix, so IPv4 comes first
 	hops          []familyHop // one per family of the session; empty until it is established
 	dirty         bool        // desired may differ from sent
@@ -32,13 +32,13 @@ type familyHop struct {
 func (h *familyHop) usable() bool { return h.problem == "" }
 
 // set replaces the desired routes.
-func (t *table) set(routes []Route) {
+func (t *adjRIBOut) set(routes []Route) {
 	t.desired = routes
 	t.dirty = true
 }
 
 // open allows routes to be sent. Call it when the session is established.
-func (t *table) open(hops []familyHop) {
+func (t *adjRIBOut) open(hops []familyHop) {
 	t.hops = hops
 	t.dirty = true
 	t.endOfRIBDue = true
@@ -46,7 +46,7 @@ func (t *table) open(hops []familyHop) {
 
 // setHops replaces the next hops. It returns messages that announce the routes of a family whose next hop has changed,
 // and withdraw those of a family that has lost it.
-func (t *table) setHops(hops []familyHop) (out []Message) {
+func (t *adjRIBOut) setHops(hops []familyHop) (out []Message) {
 	for i, hop := range hops {
 		previous := t.hops[i]
 		switch {
@@ -72,7 +72,7 @@ func (h *familyHop) filter(routes []Route) []Route {
 }
 
 // count returns the number of prefixes that are advertised to the router.
-func (t *table) count() (n int) {
+func (t *adjRIBOut) count() (n int) {
 	for _, hop := range t.hops {
 		if hop.usable() {
 			n += len(hop.filter(t.sent))
@@ -82,7 +82,7 @@ func (t *table) count() (n int) {
 }
 
 // notice says which desired routes cannot be sent, and why. It is empty if all can.
-func (t *table) notice() string {
+func (t *adjRIBOut) notice() string {
 	var texts []string
 	for _, hop := range t.hops {
 		if !hop.usable() && len(hop.filter(t.desired)) > 0 {
@@ -93,7 +93,7 @@ func (t *table) notice() string {
 }
 
 // refresh returns the response to a ROUTE-REFRESH: all advertised routes of the family, and End-of-RIB.
-func (t *table) refresh(f model.Family) []Message {
+func (t *adjRIBOut) refresh(f model.Family) []Message {
 	for _, hop := range t.hops {
 		if hop.family == f && hop.usable() {
 			return append(hop.announcements(hop.filter(t.sent)), hop.endOfRIB())
@@ -104,7 +104,7 @@ func (t *table) refresh(f model.Family) []Message {
 
 // changes returns the messages that bring the router to the desired routes, and records those as sent. Each family has
 // its withdrawals, then its announcements, and the first time End-of-RIB.
-func (t *table) changes() []Message {
+func (t *adjRIBOut) changes() []Message {
 	if len(t.hops) == 0 || !t.dirty {
 		return nil
 	}

@@ -218,9 +218,9 @@ func explainSession(
 	}
 
 	why = reason.New(reason.Announcing, "sent %s", render.Enumerate(sendable, 4))
-	i := slices.IndexFunc(plan.Services, func(sp corebgp.ServicePeers) bool { return sp.Service == svc.Key })
+	routed := plan.Services.Get(svc.Key)
 	ofOtherPart := func(ip netip.Addr) bool { return !slices.Contains(svc.Assigned, ip) }
-	if uncarried := slices.DeleteFunc(slices.Clone(plan.Services[i].Uncarried), ofOtherPart); len(uncarried) > 0 {
+	if uncarried := slices.DeleteFunc(slices.Clone(routed.Uncarried), ofOtherPart); len(uncarried) > 0 {
 		why.Text += fmt.Sprintf(", but not %s: no session of the node carries that family",
 			render.Enumerate(uncarried, 2))
 		return why, missingFamilyFix

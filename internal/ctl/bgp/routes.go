@@ -145,7 +145,7 @@ func servicesByPrefix(s *corebgp.Session, plan *corebgp.Desired) map[netip.Prefi
 		lengths[r.Prefix.Bits()] = true
 	}
 	out := make(map[netip.Prefix][]model.ServiceKey, len(s.Routes))
-	for _, svc := range plan.Services {
+	for svc := range plan.Services.Values() {
 		if !slices.Contains(svc.Peers, s.Peer) {
 			continue
 		}

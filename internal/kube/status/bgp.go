@@ -44,10 +44,9 @@ type Sessions struct {
 
 // BGPStatuses returns the writes that leave this node with exactly one ServiceBGPStatus for each Service that it
 // advertises to a peer.
-func BGPStatuses(speaker Speaker, current []*v1beta1.ServiceBGPStatus, announced []bgp.ServicePeers) []Write {
-	desired := make([]v1beta1.ServiceBGPStatusStatus, 0, len(announced))
-	for i := range announced {
-		p := &announced[i]
+func BGPStatuses(speaker Speaker, current []*v1beta1.ServiceBGPStatus, announced bgp.Services) []Write {
+	desired := make([]v1beta1.ServiceBGPStatusStatus, 0, announced.Len())
+	for p := range announced.Values() {
 		if len(p.Peers) == 0 {
 			continue
 		}

@@ -111,7 +111,7 @@ func TestBGPReports(t *testing.T) {
 	var sessions []*v1alpha1.BGPSession
 	web := bgp.ServicePeers{Service: model.ServiceKey{Namespace: "d", Name: "web"}, Peers: []string{"tor"}}
 	alone := bgp.ServicePeers{Service: model.ServiceKey{Namespace: "d", Name: "alone"}} // no router wants it
-	desired := bgp.Desired{Services: []bgp.ServicePeers{alone, web}}
+	desired := bgp.Desired{Services: bgp.Services{}.With(alone.Service, &alone).With(web.Service, &web)}
 	states := []bgp.SessionState{upSince(now)}
 
 	step := func(what string, want int) {
@@ -160,7 +160,7 @@ func TestBGPReports(t *testing.T) {
 	if sessions[0].Status.LastError != "no IPv6" {
 		t.Errorf("session %+v", sessions[0].Status)
 	}
-	desired.Services[1].Peers = []string{"other", "tor"}
+	web.Peers = []string{"other", "tor"}
 	step("another peer", 2)                   // one object is replaced by another
 	sessions[0].OwnerReferences[0].UID = "u0" // of the Pod before this one
 	writes := BGPSessions(bgpSpeaker(), sessions, Sessions{States: states, BFD: map[string]BFD{"tor": {State: "Up"}}})
@@ -296,8 +296,9 @@ func TestGatewayReports(t *testing.T) {
 	names := []string{"tor/fe80::1%eth1", "tor/fe80::1%eth2"}
 	var services []*v1beta1.ServiceBGPStatus
 	var sessions []*v1alpha1.BGPSession
+	key := model.ServiceKey{Namespace: "d", Name: "a"}
 	applyBGP(t, &services, &sessions, bgp.Desired{
-		Services: []bgp.ServicePeers{{Service: model.ServiceKey{Namespace: "d", Name: "a"}, Peers: names}},
+		Services: bgp.Services{}.With(key, &bgp.ServicePeers{Service: key, Peers: names}),
 	},
 		[]bgp.SessionState{{Peer: names[0], State: bgp.Established}, {Peer: names[1], State: bgp.Active}})
 	if len(sessions) != 2 || sessions[0].Name == sessions[1].Name ||
