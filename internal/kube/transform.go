@@ -45,10 +45,7 @@ func stripCustomResource(obj client.Object) {
 // stripSpeakerPool also removes the counters, which change with each allocation.
 func stripSpeakerPool(p *v1beta1.IPAddressPool) {
 	stripCustomResource(p)
-	p.Status.AssignedIPv4, p.Status.AssignedIPv6 = 0, 0
-	p.Status.AvailableIPv4, p.Status.AvailableIPv6 = 0, 0
-	p.Status.ReservedIPv4, p.Status.ReservedIPv6 = 0, 0
-	p.Status.UsedIPv4, p.Status.UsedIPv6 = "", ""
+	snapshot.ClearCounters(p)
 }
 
 func stripNamespace(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) }

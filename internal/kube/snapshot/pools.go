@@ -192,3 +192,11 @@ func (c *rangeClaims) claim(r model.Range, pool string) (earlier rangeClaim, ove
 func (c *rangeClaims) release(pool string) {
 	*c = slices.DeleteFunc(*c, func(claim rangeClaim) bool { return claim.pool == pool })
 }
+
+// ClearCounters removes the usage figures from the status of a pool. Build does not read them.
+func ClearCounters(p *v1beta1.IPAddressPool) {
+	p.Status.AssignedIPv4, p.Status.AssignedIPv6 = 0, 0
+	p.Status.AvailableIPv4, p.Status.AvailableIPv6 = 0, 0
+	p.Status.ReservedIPv4, p.Status.ReservedIPv6 = 0, 0
+	p.Status.UsedIPv4, p.Status.UsedIPv6 = "", ""
+}

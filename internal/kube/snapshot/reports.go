@@ -26,7 +26,7 @@ import (
 func Reports(objs Objects) announce.Reports {
 	return announce.Reports{
 		Speakers: speakerReports(objs.ConfigurationStates, objs.Nodes),
-		Services: serviceReports(objs.L2Statuses),
+		Services: L2Reports(objs.L2Statuses),
 		Sessions: sessionReports(objs.BGPSessions),
 		NodesUp:  nodesUp(objs.Nodes),
 
@@ -146,10 +146,10 @@ func healthReport(h *v1beta1.HealthStatus) announce.Health {
 	return out
 }
 
-// serviceReports returns the L2 reports on each part of a Service, sorted by node and then by time. A part is the whole
+// L2Reports returns the reports on each part of a Service, sorted by node and then by time. A part is the whole
 // Service, or one IP if its IPs are announced separately. A report with a reason but no interfaces is Suppressed: the
 // node does not answer. Such a report is omitted if the reason is unknown.
-func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.Part][]announce.Report {
+func L2Reports(statuses []*v1beta1.ServiceL2Status) map[model.Part][]announce.Report {
 	out := make(map[model.Part][]announce.Report, len(statuses))
 	for _, s := range statuses {
 		// MetalLB lists no interfaces, and gives no reason, if it answers on all of them.
