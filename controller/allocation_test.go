@@ -17,7 +17,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/heraldlb/herald/api"
@@ -48,7 +47,7 @@ type fakeCluster struct {
 
 func (f *fakeCluster) CatchUp(context.Context, []client.Object) error { return f.step("catch up") }
 
-func (*fakeCluster) Source([]client.Object, time.Duration, ...predicate.Predicate) source.Source {
+func (*fakeCluster) Source([]client.Object, time.Duration) source.Source {
 	return nil
 }
 

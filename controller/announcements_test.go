@@ -21,15 +21,18 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 // announceFixture is the leader's view of a cluster with one Service. It applies the leader's writes.
 type announceFixture struct {
-	t     *testing.T
-	a     announcementReconciler
-	objs  snapshot.Objects
-	now   time.Time
-	again time.Duration
+	t    *testing.T
+	a    announcementReconciler
+	objs snapshot.Objects
+	// tables are those that cached has returned last.
+	tables snapshot.Tables
+	now    time.Time
+	again  time.Duration
 }
 
 func newStage(t *testing.T, nodes ...string) *announceFixture {
@@ -94,13 +97,33 @@ func (s *announceFixture) answers(node string) {
 	})
 }
 
+// cached returns a copy of the objects in the form of a cache. Unlike a cache, the tests modify objects in place.
+func (s *announceFixture) cached() (objs snapshot.Objects, tables snapshot.Tables) {
+	objs = s.objs
+	for _, list := range objs.Lists() {
+		items := list.Items()
+		for i, item := range items {
+			items[i] = item.DeepCopyObject().(snapshot.Object)
+		}
+		list.Set(items)
+	}
+	objs, s.tables = s.tables.TakeFrom(objs)
+	return objs, s.tables
+}
+
+// decide runs the reconciler, but does not apply its writes.
+func (s *announceFixture) decide(now time.Time) (writes []status.Write, requeueAfter time.Duration) {
+	objs, tables := s.cached()
+	decided := s.a.decide(objs, tables, now)
+	return decided.writes, decided.requeueAfter
+}
+
 // after lets time pass, and returns what the leader writes then: the message of the condition, events, and what it
 // deletes.
 func (s *announceFixture) after(d time.Duration) []string {
 	s.t.Helper()
 	s.now = s.now.Add(d)
-	s.a.changes = changeTracker{} // unlike a cache, the tests modify objects in place
-	writes, again := s.a.decide(s.objs, s.now)
+	writes, again := s.decide(s.now)
 	s.again = again
 	var out []string
 	for _, w := range writes {
@@ -122,7 +145,7 @@ func (s *announceFixture) after(d time.Duration) []string {
 			out = append(out, e.Reason)
 		}
 	}
-	if more, _ := s.a.decide(s.objs, s.now); len(more) > 0 {
+	if more, _ := s.decide(s.now); len(more) > 0 {
 		s.t.Errorf("written again: %+v", more)
 	}
 	return out
@@ -148,14 +171,15 @@ func TestDisabledSpeakersAreNotMissing(t *testing.T) {
 	s.objs.ConfigurationStates = nil
 	s.after(0)
 	s.after(time.Minute)
-	if got := s.a.unreachable; len(got) != 1 {
+	if got := slices.Collect(s.a.inputs.unreachable.Values()); len(got) != 1 {
 		t.Errorf("unreachable with missing speakers: %v, want one Service", got)
 	}
 
+	s.a = announcementReconciler{opts: s.a.opts} // the controller restarts with the flag
 	s.a.opts.NoSpeakers = true
 	s.want("speakers disabled", s.after(0), "no condition")
 	s.want("later", s.after(time.Minute))
-	if got := s.a.unreachable; len(got) != 0 {
+	if got := slices.Collect(s.a.inputs.unreachable.Values()); len(got) != 0 {
 		t.Errorf("unreachable with disabled speakers: %v, want none", got)
 	}
 }
@@ -297,9 +321,9 @@ func TestMessageUpdatesAreRateLimited(t *testing.T) {
 		other.Status.LoadBalancer.Ingress[0].IP = fmt.Sprint("192.0.2.", 2+i)
 		s.objs.Services = append(s.objs.Services, other)
 	}
-	s.a.decide(s.objs, s.now)
+	s.decide(s.now)
 	s.now = s.now.Add(announce.Debounce)
-	writes, again := s.a.decide(s.objs, s.now)
+	writes, again := s.decide(s.now)
 	if want := rewordingBurst / len(nodes); len(writes) != want || again == 0 {
 		t.Errorf("%d writes, and the next reconcile after %v; want %d, and another reconcile", len(writes), again, want)
 	}

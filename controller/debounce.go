@@ -59,3 +59,13 @@ func (d *debouncer) wasObserved(id subject) bool {
 	_, known := d.previous[id]
 	return known
 }
+
+// services returns the Services that this reconcile has observed, in no particular order and possibly more than once.
+func (d *debouncer) services() (keys []model.ServiceKey) {
+	for id := range d.current {
+		if id.condition != "" {
+			keys = append(keys, id.service)
+		}
+	}
+	return keys
+}

@@ -3,9 +3,7 @@
 package controller
 
 import (
-	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -45,8 +43,8 @@ func TestUnreachable(t *testing.T) {
 		}
 		return s
 	}
-	var r announcementReconciler
-	r.updateUnreachable([]*corev1.Service{
+	s := newStage(t)
+	s.objs.Services = []*corev1.Service{
 		service("fine", "", true, reason.AddressAssigned, reason.Announcing),
 		service("unreachable", "", true, reason.AddressAssigned, reason.NoSpeaker),
 		// it has an address, though not the one that it asks for
@@ -54,10 +52,9 @@ func TestUnreachable(t *testing.T) {
 		service("waits", "", false, reason.PoolsExhausted, ""),
 		service("new", "", false, "", ""),
 		service("not-ours", "example.com/other", true, reason.AddressAssigned, reason.NoSpeaker),
-	}, scope{all: true})
-	got := slices.SortedFunc(maps.Values(r.unreachable), func(a, b telemetry.Unreachable) int {
-		return strings.Compare(a.Service, b.Service)
-	})
+	}
+	s.decide(s.now)
+	got := slices.Collect(s.a.inputs.unreachable.Values())
 	want := []telemetry.Unreachable{
 		{Service: "shop/unreachable", Reason: "NoSpeaker"},
 		{Service: "shop/waits", Reason: "PoolsExhausted"},

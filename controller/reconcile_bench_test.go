@@ -114,8 +114,8 @@ func benchmarkReconcile(b *testing.B, n, gone int) {
 }
 
 // announced returns a cluster of n Services that three nodes announce with ARP, and whose conditions are up to date.
-func announced(b *testing.B, n int) snapshot.Objects {
-	b.Helper()
+func announced(tb testing.TB, n int) snapshot.Objects {
+	tb.Helper()
 	o := converged(n)
 	o.L2Advertisements = []*v1beta1.L2Advertisement{{ObjectMeta: o.Pools[0].ObjectMeta}}
 	for i := range 3 {
@@ -156,7 +156,7 @@ func announced(b *testing.B, n int) snapshot.Objects {
 	return o
 }
 
-// BenchmarkOneChange measures each reconciler after one of 4,000 Services has changed, excluding cache reads.
+// BenchmarkOneChange measures the allocation after one of 4,000 Services has changed, excluding cache reads.
 func BenchmarkOneChange(b *testing.B) {
 	opts := Options{Options: snapshot.Options{Namespace: "metallb-system"}}
 	measure := func(b *testing.B, objs snapshot.Objects, reconcile func() []status.Write) {
@@ -179,14 +179,6 @@ func BenchmarkOneChange(b *testing.B) {
 		measure(b, objs, func() []status.Write {
 			frozen, _, _ := r.checkMissingPools(b.Context(), objs)
 			writes, _ := r.plan(objs, frozen)
-			return writes
-		})
-	})
-	b.Run("announcements", func(b *testing.B) {
-		objs := announced(b, 4_000)
-		r := announcementReconciler{opts: opts}
-		measure(b, objs, func() []status.Write {
-			writes, _ := r.decide(objs, time.Now())
 			return writes
 		})
 	})

@@ -66,7 +66,7 @@ func newRecordCluster(t *testing.T) *recordCluster {
 		c.objs.Services = append(c.objs.Services, svc)
 		c.objs.EndpointSlices = append(c.objs.EndpointSlices, &discoveryv1.EndpointSlice{
 			ObjectMeta: metav1.ObjectMeta{
-				Namespace: "shop", Labels: map[string]string{discoveryv1.LabelServiceName: name},
+				Namespace: "shop", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: name},
 			},
 			AddressType: discoveryv1.AddressTypeIPv4,
 			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: new("a")}},
@@ -87,8 +87,8 @@ func (c *recordCluster) reconcile() {
 	for range 3 {
 		snap, problems := snapshot.Build(c.objs, a.opts.Options)
 		c.apply(status.Controller(c.objs, ipam.Plan(snap), problems, status.ControllerOptions{Namespace: ns, Now: now}))
-		writes, _ := a.decide(c.objs, now)
-		c.apply(writes)
+		objs, tables := snapshot.Tables{}.TakeFrom(c.objs)
+		c.apply(a.decide(objs, tables, now).writes)
 		now = now.Add(announce.Debounce)
 	}
 }
@@ -138,7 +138,8 @@ func (c *recordCluster) report(r v1beta1.ServiceL2StatusStatus) {
 	for _, svc := range c.objs.Services {
 		r.ServiceNamespace = svc.Namespace
 		r.ServiceName = svc.Name
-		c.objs.L2Statuses = append(c.objs.L2Statuses, &v1beta1.ServiceL2Status{Status: r})
+		report := &v1beta1.ServiceL2Status{ObjectMeta: metav1.ObjectMeta{Name: svc.Name}, Status: r}
+		c.objs.L2Statuses = append(c.objs.L2Statuses, report)
 	}
 }
 

@@ -91,7 +91,7 @@ func TestRestartTimeExpires(t *testing.T) {
 		meanwhile(s)
 		s.want("meanwhile", s.after(time.Minute))
 		s.want("the restart time is over", s.after(s.again))
-		if writes, _ := s.a.decide(s.objs, deadline); len(writes) != 1 {
+		if writes, _ := s.decide(deadline); len(writes) != 1 {
 			t.Errorf("a reconcile that plans only what has changed returns %d writes, want 1", len(writes))
 		}
 		s.want("the debounce is over", s.after(s.again), want, "announceFailed")

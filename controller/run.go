@@ -171,12 +171,12 @@ func (r *replica) newChartObjectReconciler(wanted chartobject.Values, allocator 
 func (r *replica) newOtherReconcilers() []reconciler {
 	reconcilers := []reconciler{
 		&announcementReconciler{
-			client:     r.mgr.GetClient(),
 			cache:      r.cache,
 			writer:     r.newWriter(api.EventSourceSpeaker, nil),
 			events:     r.recorderFor(api.EventSourceController),
 			opts:       r.opts,
 			metrics:    r.metrics,
+			fullPlans:  kube.NewFullPlans("announcements", r.metrics.Client, r.log),
 			rewordings: newRewordingBudget(),
 		},
 		&sweepReconciler{

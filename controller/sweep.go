@@ -98,7 +98,7 @@ func orphanedReports(objs snapshot.Objects) []snapshot.Object {
 	reports := snapshot.Reports(objs)
 	dead := reports.Dead()
 	var orphans []snapshot.Object
-	for _, obj := range objs.L2Statuses { // those of dead nodes are deleted sooner, by dropDeadNodes
+	for _, obj := range objs.L2Statuses { // those of dead nodes are deleted sooner; see findDeadNodes
 		if reports.Speakers[reporter(obj)] == nil {
 			orphans = append(orphans, obj)
 		}

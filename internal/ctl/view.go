@@ -136,7 +136,7 @@ func (v *View) addReports(reports announce.Reports) {
 	})
 	v.Proxies = reports.Proxies()
 	v.outcomes = v.Announce.Outcomes(&reports)
-	v.BGPPaths = v.outcomes.AllPaths()
+	v.BGPPaths = v.Announce.Paths(&reports)
 }
 
 // assumeSpeakers adds a speaker for each node that may have one. It is for users who may not list ConfigurationStates,

@@ -81,7 +81,7 @@ func (r *Outcomes) unreachableIP(id model.Part, answered bool) reason.Reason {
 // notRouted explains why an IP for which no node answers ARP and NDP is not announced with BGP either. It returns the
 // zero Reason if it is. inGroup means that an L2Advertisement covers the IP.
 func (r *Outcomes) notRouted(id model.Part, ip netip.Addr, inGroup bool) reason.Reason {
-	paths := r.paths[id]
+	paths := r.pathsOf(id)
 	family := model.FamilyOf(ip)
 	sessionUp := func(p Path) bool { return p.Reached[family] && r.hasLiveSpeaker(p.Node) }
 	unsent := func(p Path) bool {
@@ -179,7 +179,7 @@ func noSpeakerText(node model.NodeName) string {
 
 // nobodyRoutes explains why no router has a route to a Service.
 func (r *Outcomes) nobodyRoutes(id model.Part) reason.Reason {
-	paths := r.paths[id]
+	paths := r.pathsOf(id)
 	if len(paths) == 0 {
 		return r.verdict(ProtocolBGP, id, true)
 	}

@@ -103,26 +103,43 @@ type Unanswered struct {
 	Reason reason.Reason
 }
 
-// Unanswered returns the Services whose clients get no answer on a live node that announces them.
-func (r *Outcomes) Unanswered() map[model.ServiceKey]Unanswered {
-	nodes := map[model.ServiceKey][]model.NodeName{}
-	targets := map[model.ServiceKey][]netip.AddrPort{}
-	dead := r.reports.Dead()
-	for node, speaker := range r.reports.Speakers { // sorted below
+// unansweredPort is a port at which most clients get no answer on a node.
+type unansweredPort struct {
+	health.Port
+	node model.NodeName
+}
+
+// unansweredPorts returns the ports that live speakers report as unanswered, by Service and in no particular order.
+func (r *Reports) unansweredPorts() map[model.ServiceKey][]unansweredPort {
+	ports := map[model.ServiceKey][]unansweredPort{}
+	dead := r.Dead()
+	for node, speaker := range r.Speakers {
+		if dead[node] {
+			continue
+		}
 		for _, port := range speaker.Health.Unanswered {
-			if !dead[node] && r.announces(node, port) {
-				nodes[port.Service] = append(nodes[port.Service], node)
-				targets[port.Service] = append(targets[port.Service], port.Target)
-			}
+			ports[port.Service] = append(ports[port.Service], unansweredPort{Port: port, node: node})
 		}
 	}
-	out := make(map[model.ServiceKey]Unanswered, len(nodes))
-	for key := range nodes { // iteration order does not affect the result
-		where := sorted.Set(nodes[key])
-		why := r.unansweredReason(sorted.SetFunc(targets[key], netip.AddrPort.Compare), where)
-		out[key] = Unanswered{Nodes: where, Reason: why}
+	return ports
+}
+
+// Unanswered returns the live nodes that announce a Service, and on which its clients get no answer. The result is zero
+// if there are none.
+func (r *Outcomes) Unanswered(key model.ServiceKey) Unanswered {
+	var nodes []model.NodeName
+	var targets []netip.AddrPort
+	for _, port := range r.unanswered[key] {
+		if r.announces(port.node, port.Port) {
+			nodes = append(nodes, port.node)
+			targets = append(targets, port.Target)
+		}
 	}
-	return out
+	if len(nodes) == 0 {
+		return Unanswered{}
+	}
+	nodes = sorted.Set(nodes)
+	return Unanswered{Nodes: nodes, Reason: r.unansweredReason(sorted.SetFunc(targets, netip.AddrPort.Compare), nodes)}
 }
 
 // announces reports whether a port still belongs to its Service, and a node announces that Service.
@@ -131,7 +148,7 @@ func (r *Outcomes) announces(node model.NodeName, port health.Port) bool {
 		return false
 	}
 	id := r.PartWith(port.Service, port.Target.Addr())
-	if path := PathOf(r.paths[id], node); path != nil && path.Announces() {
+	if path := PathOf(r.pathsOf(id), node); path != nil && path.Announces() {
 		return true
 	}
 	answers := func(report Report) bool { return report.Node == node && !report.Suppressed }

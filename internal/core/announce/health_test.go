@@ -74,7 +74,7 @@ func TestUnanswered(t *testing.T) {
 			reports.Speakers["a"].Health = announce.Health{Unanswered: ports}
 			reports.Speakers["b"].Health = announce.Health{Unanswered: ports, ConntrackFull: true}
 			all := plan.Outcomes(reports)
-			if got := all.Unanswered()[key].Reason; got.Code != reason.ClientsUnanswered || got.Text != tt.want {
+			if got := all.Unanswered(key).Reason; got.Code != reason.ClientsUnanswered || got.Text != tt.want {
 				t.Errorf("got %v, want %q", got, tt.want)
 			}
 			if why := all.Outcome(key.Whole(), announce.Announcer{}).Reason; why.Code != reason.Announcing {

@@ -121,11 +121,12 @@ const (
 	Debounce = 5 * ReportDelay
 )
 
-// Outcomes is a plan, together with the reports of the live speakers.
+// Outcomes is a plan, together with the reports of the live speakers. It is not safe for concurrent use.
 type Outcomes struct {
 	*Result
 	reports *Reports
-	// paths caches Result.Paths.
+	finder  pathFinder
+	// paths caches the results of pathsOf.
 	paths map[model.Part][]Path
 	// proxies maps each node whose speaker is down to a node that answers ARP and NDP on its behalf, if any does.
 	proxies map[model.NodeName]model.NodeName
@@ -133,18 +134,55 @@ type Outcomes struct {
 	arpOnly map[model.NodeName]bool
 	// faults has the nodes that fail a health check.
 	faults map[model.NodeName]Fault
+	// unanswered has the ports of each Service at which clients get no answer.
+	unanswered map[model.ServiceKey][]unansweredPort
 }
 
-// Outcomes combines the plan with reports, which must not change afterwards.
+// Outcomes combines the plan with reports, which must not change afterwards. Its cost depends on the number of nodes,
+// but not on that of Services.
 func (r *Result) Outcomes(reports *Reports) *Outcomes {
 	return &Outcomes{
-		Result:  r,
-		reports: reports,
-		paths:   r.Paths(reports),
-		proxies: reports.Proxies(),
-		arpOnly: reports.arpOnly(),
-		faults:  reports.Faults(),
+		Result:     r,
+		reports:    reports,
+		finder:     r.newPathFinder(reports),
+		proxies:    reports.Proxies(),
+		arpOnly:    reports.arpOnly(),
+		faults:     reports.Faults(),
+		unanswered: reports.unansweredPorts(),
 	}
+}
+
+// Outcomes combines the configuration with what the speakers report about their nodes and sessions. The result has no
+// Services: use its For method. It stays valid until u.Config or the reports change.
+func (u *Units) Outcomes(reports *Reports) *Outcomes { return u.base.Outcomes(reports) }
+
+// For returns the Outcomes of a unit, which must have been planned with the same configuration as r. It reuses all that
+// r has found out about the nodes. l2 takes the place of Reports.Services, and loses the reports of nodes without a
+// live speaker.
+func (r *Outcomes) For(unit *Result, l2 map[model.Part][]Report) *Outcomes {
+	reports := *r.reports
+	reports.Services = l2
+	reports.forgetOrphanedL2Reports()
+
+	out := *r
+	out.Result = unit
+	out.finder.Result = unit
+	out.reports = &reports
+	out.paths = nil
+	return &out
+}
+
+// pathsOf returns the entry of a part in Result.Paths.
+func (r *Outcomes) pathsOf(id model.Part) []Path {
+	paths, cached := r.paths[id]
+	if p := r.part(id); !cached && p != nil {
+		if r.paths == nil {
+			r.paths = map[model.Part][]Path{}
+		}
+		paths = r.finder.currentPaths(p.Service)
+		r.paths[id] = paths
+	}
+	return paths
 }
 
 // CombineOutcomes returns the Outcome of a Service with several parts, given the Outcome of each. Its Reason has the
@@ -232,9 +270,6 @@ func (r *Outcomes) Owners(id model.Part, previous Announcer) []Report {
 	return nil
 }
 
-// AllPaths returns the result of Paths for the reports.
-func (r *Outcomes) AllPaths() map[model.Part][]Path { return r.paths }
-
 // answeredBySeveral is the Outcome of a Service for which more than one node answers ARP and NDP.
 func (r *Outcomes) answeredBySeveral(id model.Part, owners []Report) Outcome {
 	names := make([]string, len(owners))
@@ -304,7 +339,7 @@ func (r *Outcomes) routed(id model.Part, recorded Announcer) Outcome {
 	if why := r.routedElsewhere(svc); why.Code != "" {
 		return Outcome{Reason: why, Delay: Debounce} // its Pods may be on their way to that node
 	}
-	node, ok := r.announcingNode(r.paths[id], previous)
+	node, ok := r.announcingNode(r.pathsOf(id), previous)
 	if !ok {
 		return Outcome{Reason: r.nobodyRoutes(id), Delay: Debounce, MayBeRestart: r.mayBeRestart(id, recorded)}
 	}
@@ -312,7 +347,7 @@ func (r *Outcomes) routed(id model.Part, recorded Announcer) Outcome {
 	if why := r.unreachableIP(id, false); why.Code != "" {
 		return out.partial(why)
 	}
-	out.Announcer.RestartTime = PathOf(r.paths[id], node).shortestRestartTime(svc.Assigned)
+	out.Announcer.RestartTime = PathOf(r.pathsOf(id), node).shortestRestartTime(svc.Assigned)
 	if previous != "" {
 		return out
 	}
@@ -332,7 +367,7 @@ func (r *Outcomes) mayBeRestart(id model.Part, previous Announcer) bool {
 		return false // the routes that routers keep are for other IPs
 	}
 	// Once a session is up again, it replaces the routes that the router has kept.
-	path := PathOf(r.paths[id], previous.Node)
+	path := PathOf(r.pathsOf(id), previous.Node)
 	return path != nil && len(path.Up) == 0
 }
 

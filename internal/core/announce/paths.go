@@ -85,16 +85,9 @@ func (r *Result) Paths(reports *Reports) map[model.Part][]Path {
 	if len(r.snapshot.BGPAdvertisements) == 0 {
 		return out
 	}
-	waitingNodes := map[model.ServiceKey][]model.NodeName{}
-	for node, sessions := range reports.Sessions { // iteration order does not affect the result
-		for _, key := range sessions.Waiting {
-			waitingNodes[key] = append(waitingNodes[key], node)
-		}
-	}
 	finder := r.newPathFinder(reports)
 	for i := range r.parts {
-		svc := r.parts[i].Service
-		out[r.parts[i].id()] = withWaiting(finder.pathsOf(svc), waitingNodes[svc.Key])
+		out[r.parts[i].id()] = finder.currentPaths(r.parts[i].Service)
 	}
 	return out
 }
@@ -113,10 +106,13 @@ func withWaiting(paths []Path, nodes []model.NodeName) []Path {
 	return paths
 }
 
-// pathFinder finds the paths of Services, and caches what they have in common.
+// pathFinder finds the paths of Services, and caches what they have in common. Only the field Result depends on the
+// Services, so the finders of all units share the other fields.
 type pathFinder struct {
 	*Result
 	reports *Reports
+	// waiting has the nodes that hold back the routes of each Service.
+	waiting map[model.ServiceKey][]model.NodeName
 	// firstAlike maps the index of each BGPAdvertisement to that of the first one with the same node selectors and
 	// peers. Such advertisements give the same paths.
 	firstAlike []int
@@ -126,8 +122,19 @@ type pathFinder struct {
 	paths map[string][]Path
 }
 
-func (r *Result) newPathFinder(reports *Reports) *pathFinder {
-	f := &pathFinder{Result: r, reports: reports, peers: map[*model.Node][]*model.Peer{}, paths: map[string][]Path{}}
+func (r *Result) newPathFinder(reports *Reports) pathFinder {
+	f := pathFinder{
+		Result:  r,
+		reports: reports,
+		waiting: map[model.ServiceKey][]model.NodeName{},
+		peers:   map[*model.Node][]*model.Peer{},
+		paths:   map[string][]Path{},
+	}
+	for node, sessions := range reports.Sessions { // iteration order does not affect the result
+		for _, key := range sessions.Waiting {
+			f.waiting[key] = append(f.waiting[key], node)
+		}
+	}
 	first := map[string]int{}
 	for i := range r.snapshot.BGPAdvertisements {
 		ad := &r.snapshot.BGPAdvertisements[i]
@@ -146,7 +153,15 @@ type advertisedIP struct {
 	ads []int
 }
 
-// pathsOf returns the paths of one Service, by node.
+// currentPaths returns the paths of one Service, by node.
+func (f *pathFinder) currentPaths(svc *model.Service) []Path {
+	if len(f.snapshot.BGPAdvertisements) == 0 {
+		return nil
+	}
+	return withWaiting(f.pathsOf(svc), f.waiting[svc.Key])
+}
+
+// pathsOf is currentPaths without Path.Waiting.
 func (f *pathFinder) pathsOf(svc *model.Service) []Path {
 	if len(svc.Assigned) == 0 || !serves(svc) {
 		return nil

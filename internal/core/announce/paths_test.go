@@ -69,12 +69,12 @@ func TestPathsOfDifferentAdvertisements(t *testing.T) {
 	}
 }
 
-func BenchmarkOutcomesOfManyAdvertisements(b *testing.B) {
+func BenchmarkPathsOfManyAdvertisements(b *testing.B) {
 	for _, ads := range []int{1, 50, 500} {
 		b.Run(fmt.Sprintf("advertisements=%d", ads), func(b *testing.B) {
 			r := announce.Plan(manyAdvertisements(2000, 100, ads), "")
 			for b.Loop() {
-				r.Outcomes(&announce.Reports{})
+				r.Paths(&announce.Reports{})
 			}
 		})
 	}

@@ -240,6 +240,11 @@ func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 		delete(r.NodesUp, name)
 	}
 	maps.DeleteFunc(r.Sessions, func(node model.NodeName, _ Sessions) bool { return r.Speakers[node] == nil })
+	r.forgetOrphanedL2Reports()
+}
+
+// forgetOrphanedL2Reports removes the L2 reports of nodes without a Speaker.
+func (r *Reports) forgetOrphanedL2Reports() {
 	for key, reports := range r.Services {
 		r.Services[key] = slices.DeleteFunc(reports, func(report Report) bool { return r.Speakers[report.Node] == nil })
 	}

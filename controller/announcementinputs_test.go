@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,8 +19,10 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 // replaced returns a list in which the object of that name is replaced by obj, or removed.
@@ -89,7 +92,8 @@ func (h *history) changeService() {
 	svc.CreationTimestamp = metav1.Unix(h.Int64N(3), 0)
 	svc.Status.LoadBalancer.Ingress = nil
 	for range h.IntN(3) {
-		svc.Status.LoadBalancer.Ingress = append(svc.Status.LoadBalancer.Ingress, corev1.LoadBalancerIngress{IP: h.anyIP()})
+		ingress := corev1.LoadBalancerIngress{IP: h.anyIP()}
+		svc.Status.LoadBalancer.Ingress = append(svc.Status.LoadBalancer.Ingress, ingress)
 	}
 	if !h.oneIn(3) {
 		svc.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
@@ -136,6 +140,9 @@ func (h *history) changeSession() {
 	if h.oneIn(2) {
 		session.Status.Waiting = []string{"shop/" + h.name}
 	}
+	if h.oneIn(10) {
+		session.Status.UnsentFamilies = []string{model.IPv4.String()}
+	}
 	h.objs.BGPSessions = replaced(h.objs.BGPSessions, session, !h.oneIn(10))
 }
 
@@ -143,7 +150,7 @@ func (h *history) changeSpeaker() {
 	h.reports(h.node)
 	state := h.objs.ConfigurationStates[len(h.objs.ConfigurationStates)-1]
 	switch h.IntN(8) {
-	case 0:
+	case 0, 4:
 		state.Status.Unreachable = []string{"a"}
 	case 1:
 		state.Status.Hung = []string{"b"}
@@ -174,71 +181,69 @@ func (h *history) apply(writes []status.Write) {
 	}
 }
 
-// reconcile returns the writes of a reconciler, and a sorted description of all its effects.
-func (h *history) reconcile(r *announcementReconciler) (writes []status.Write, effects []string) {
-	writes, requeueAfter := r.decide(h.objs, h.now)
-	effects = []string{fmt.Sprint(requeueAfter, r.health.unhealthyNodes(), r.health.unansweredServices())}
-	for _, w := range writes {
+// effectsOf returns a description of all that a reconciler has decided.
+func effectsOf(r *announcementReconciler, decided *announcementWrites) []string {
+	unhealthy := r.health.unhealthyNodes()
+	slices.SortFunc(unhealthy, func(a, b telemetry.UnhealthyNode) int { return strings.Compare(a.Node, b.Node) })
+	effects := []string{fmt.Sprint(decided.requeueAfter, unhealthy, r.health.unansweredServices())}
+	for _, w := range decided.writes {
 		effects = append(effects, fmt.Sprint(w.Object.GetName(), w.Delete, string(w.Patch), w.Events))
 	}
 	for _, e := range r.health.takeEvents() {
 		effects = append(effects, fmt.Sprint(e.about.GetName(), e.Event))
 	}
-	effects = append(effects, fmt.Sprint(r.health.owners), fmt.Sprint(r.unreachable))
-	slices.Sort(effects)
-	return writes, effects
+	return append(effects, fmt.Sprint(r.health.owners), fmt.Sprint(slices.Collect(r.inputs.unreachable.Values())))
 }
 
-// TestPlanningChangesEqualsFullPlan checks after each random change that planning only the scope has the same effects
-// as planning all Services.
-func TestPlanningChangesEqualsFullPlan(t *testing.T) {
+// TestAnnouncementsEqualFreshStart checks after random changes that a reconciler which follows them has the same
+// effects as one which builds its inputs from nothing, and evaluates all Services.
+func TestAnnouncementsEqualFreshStart(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(90)
+	seeds := uint64(30)
 	if testing.Short() {
 		seeds = 9
 	}
-	steps, shortcuts := 0, 0
 	for seed := range seeds {
 		h := newHistory(t, seed)
-		full := announcementReconciler{opts: h.a.opts, rewordings: newRewordingBudget()}
+		fresh := announcementReconciler{opts: h.a.opts, rewordings: newRewordingBudget()}
+		var tables snapshot.Tables
 		for step := range 150 {
 			h.change()
-			full.changes = changeTracker{}
-			_, want := h.reconcile(&full)
-			due := h.a.changes.fullPlanDue
-			writes, got := h.reconcile(&h.a)
-			if diff := cmp.Diff(want, got); diff != "" {
-				t.Fatalf("seed %d, step %d (-full plan +shortcut):\n%s", seed, step, diff)
+			var objs snapshot.Objects
+			objs, tables = tables.TakeFrom(h.objs)
+			if h.oneIn(4) {
+				continue // the reconcilers skip this version
 			}
-			steps++
-			if due.Equal(h.a.changes.fullPlanDue) {
-				shortcuts++
+			inFull, differences := fresh.decideAfresh(objs, tables, h.now)
+			if len(differences) > 0 {
+				t.Fatalf("seed %d, step %d: the full plan differs in %q", seed, step, differences)
 			}
-			h.apply(writes)
+			decided := h.a.decide(objs, tables, h.now)
+			if diff := cmp.Diff(effectsOf(&fresh, inFull), effectsOf(&h.a, decided)); diff != "" {
+				t.Fatalf("seed %d, step %d (-afresh +following):\n%s", seed, step, diff)
+			}
+			h.apply(decided.writes)
 		}
-	}
-	if shortcuts < steps/2 {
-		t.Errorf("only %d of %d reconciles took the shortcut", shortcuts, steps)
 	}
 }
 
-func TestScopeOfRoutineChanges(t *testing.T) {
+// A full plan makes up for a change that was overlooked, and names it.
+func TestFullPlanCorrectsAnnouncements(t *testing.T) {
 	t.Parallel()
-	h := newHistory(t, 2)
-	h.name, h.node, h.keep = "other", "a", true
-	next := func() scope { return h.a.changes.next(h.objs, h.a.opts.Options, h.now) }
-	if !next().all {
-		t.Error("the first reconcile does not plan all Services")
+	s := ownedByA(t)
+	s.answers("b")
+	objs, tables := s.cached()
+	s.a.inputs.reports.l2 = tables.L2Statuses // as if the new report had been handled
+	if decided := s.a.decide(objs, tables, s.now); len(decided.writes) > 0 {
+		t.Fatalf("the report was not overlooked: %v", decided.writes)
 	}
-	h.changeEndpoints()
-	counted := pool("main")
-	counted.Status.AssignedIPv4 = 1
-	h.objs.Pools = replaced(h.objs.Pools, counted, true)
-	if got := next(); got.all || len(got.services) != 1 {
-		t.Errorf("after a change of one Service's endpoints, and of a pool's counters, the scope is %v", got)
+
+	decided, differences := s.a.decideAfresh(objs, tables, s.now)
+	if diff := cmp.Diff([]string{"the L2 reports", "the conditions of shop/web"}, differences); diff != "" {
+		t.Errorf("differences (-want +got):\n%s", diff)
 	}
-	h.now = h.now.Add(fullPlanInterval)
-	if !next().all {
-		t.Error("the resync does not plan all Services")
+	if len(decided.writes) != 1 {
+		t.Errorf("the full plan has %d writes, want 1", len(decided.writes))
 	}
+	s.want("the write is lost, and sent again", s.after(0), fromB, api.EventNodeAssigned)
 }
