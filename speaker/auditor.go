@@ -11,6 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/sleep"
+	"github.com/heraldlb/herald/speaker/announced"
 	"github.com/heraldlb/herald/speaker/audit"
 )
 
@@ -18,28 +19,18 @@ import (
 // out first, and bounds the work during a burst of changes.
 const auditDelay = 100 * time.Millisecond
 
-// auditRest is the delay as a multiple of the duration of the last update, if that is longer. It leaves a speaker that
-// lacks CPU to its heartbeats. maxAuditRest caps it, because an update also takes long if the process is paused.
-const (
-	auditRest    = 10
-	maxAuditRest = 5 * time.Second
-)
-
 // runAudit updates the audit log after each change. It returns nil when ctx ends.
 func (s *speaker) runAudit(ctx context.Context) error {
-	var rest time.Duration
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.planner.notify.audit:
 		}
-		if !sleep.For(ctx, max(auditDelay, rest)) {
+		if !sleep.For(ctx, auditDelay) {
 			return nil
 		}
-		start := time.Now()
 		s.updateAudit()
-		rest = min(auditRest*time.Since(start), maxAuditRest)
 	}
 }
 
@@ -48,9 +39,8 @@ func (s *speaker) runAudit(ctx context.Context) error {
 func (s *speaker) updateAudit() {
 	routed := s.drivers.router.State()
 	state := audit.State{
-		VIPs:     s.drivers.Responder.State().Addresses,
-		Routes:   routed.Desired,
-		Sessions: routed.Sessions,
+		State:    announced.State{L2: s.drivers.Responder.Status().VIPs, BGP: routed.Desired.Services},
+		Carriers: audit.CarriersOf(routed.Desired.Sessions, routed.Sessions),
 	}
 	running := s.engine.Query(func(m *election.Machine) {
 		for _, nic := range m.Interfaces() {
@@ -60,7 +50,7 @@ func (s *speaker) updateAudit() {
 		}
 	})
 	if p := s.planner.planned.Load(); running && p != nil {
-		state.Plan = &p.plan
+		state.Plan = *p.units
 		s.audit.Update(&state)
 	}
 }
@@ -68,6 +58,6 @@ func (s *speaker) updateAudit() {
 // stopAudit ends the audit log, after runAudit has returned.
 func (s *speaker) stopAudit() {
 	if p := s.planner.planned.Load(); p != nil {
-		s.audit.Stop(&p.plan)
+		s.audit.Stop(p.units)
 	}
 }

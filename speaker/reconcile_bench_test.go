@@ -20,7 +20,6 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -29,10 +28,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/testing/fake"
 	"github.com/heraldlb/herald/speaker/failover"
-	"github.com/heraldlb/herald/speaker/report"
 )
 
 // benchCluster is a cluster of n Services with an address and an endpoint each, and one node to announce them.
@@ -193,48 +190,4 @@ func BenchmarkPlanReconcile(b *testing.B) {
 			t.synced()
 		}
 	})
-}
-
-// BenchmarkReportReconcile measures a report when all status objects are up to date.
-func BenchmarkReportReconcile(b *testing.B) {
-	forEachClusterSize(b, func(b *testing.B, t *benchSpeaker) {
-		t.synced()
-		for range 3 {
-			t.report()
-		}
-		if n := t.report(); n > 1 {
-			b.Fatalf("%d writes are left", n)
-		}
-		b.ReportAllocs()
-		for b.Loop() {
-			t.report()
-		}
-	})
-}
-
-// report makes a report, and carries out its writes.
-func (t *benchSpeaker) report() int {
-	now := time.Now().Add(time.Minute)
-	node, ok := t.reporter.observe()
-	if !ok {
-		panic("the engine has ended")
-	}
-	p := t.planner.planned.Load()
-	writes, _ := report.Writes(status.Speaker{Node: "node1", Namespace: worldNamespace}, t.objs,
-		report.Plan{Snapshot: p.snapshot, Plan: &p.plan}, &node, now)
-	for _, w := range writes {
-		switch o := w.Object.(type) {
-		case *v1beta1.ServiceL2Status:
-			o.Name = o.Labels[api.LabelServiceName]
-			t.objs.L2Statuses = append(t.objs.L2Statuses, o)
-		case *v1beta1.ServiceBGPStatus:
-			o.Name = o.Labels[api.LabelServiceName]
-			t.objs.BGPStatuses = append(t.objs.BGPStatuses, o)
-		case *v1alpha1.BGPSession:
-			t.objs.BGPSessions = []*v1alpha1.BGPSession{o}
-		case *v1beta1.ConfigurationState:
-			t.objs.ConfigurationStates = []*v1beta1.ConfigurationState{o}
-		}
-	}
-	return len(writes)
 }

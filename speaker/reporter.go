@@ -62,7 +62,6 @@ func reportKinds() []client.Object {
 // reportReconciler brings the status objects of this node up to date.
 type reportReconciler struct {
 	cache  *kube.Cache
-	client client.Client
 	writer *kube.Writer
 
 	opts    Options
@@ -73,6 +72,7 @@ type reportReconciler struct {
 	gate    *gate
 	drivers drivers
 	metrics *telemetry.Metrics
+	reports report.Reporter
 	// sysctls is the reading that the last report was made from. It holds nil before the first one.
 	sysctls atomic.Pointer[netlink.Sysctls]
 	// budget limits the writes of the ConfigurationState. One token is a second; see stateCost.
@@ -99,7 +99,7 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	if p == nil || !p.input.Saved.IsZero() {
 		return ctrl.Result{}, nil // a saved plan may be outdated; the first plan from the cluster triggers a report
 	}
-	objs, err := kube.Read(ctx, r.client, append(reportKinds(), &corev1.Pod{}))
+	objs, tables, err := r.cache.Read(ctx, append(reportKinds(), &corev1.Pod{}))
 	if err != nil {
 		return kube.Result(0, err)
 	}
@@ -109,13 +109,18 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	}
 	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
 	self.Owners, self.DaemonSet = owners(objs.HeraldPods, r.opts.PodName)
-	plan := report.Plan{Snapshot: p.snapshot, Problems: p.input.Problems, Plan: &p.plan}
-	writes, announced := report.Writes(self, objs, plan, &node, time.Now())
-	r.metrics.Announced.Set(announced)
+	in := report.Input{Self: self, Objects: objs, Tables: tables, Plan: p.units, Problems: p.input.Problems, Node: &node}
+	r.reports.Update(in)
+	var reach report.Reach
+	if r.reports.NeedsReach() {
+		reach, _ = netlink.IPv4Reach() // without it nothing is reported, and the next report tries again
+	}
+	writes := r.reports.Writes(reach, time.Now())
+	r.metrics.Announced.SetFunc(in.Series)
 	configErrors := status.SpeakerErrors(p.input.Problems, node.State.SecretErrors)
 	r.metrics.Client.Rejected.Store(len(configErrors) > 0)
 	writes, retryAfter := r.rateLimit(writes)
-	if node.NeedsReach() {
+	if r.reports.NeedsReach() {
 		retryAfter = kube.Sooner(retryAfter, kernelPollInterval)
 	}
 	outcome := r.writer.Apply(ctx, writes) // it logs failed writes, and asks for a retry
@@ -164,12 +169,9 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n.State.SecondarySubnets, n.State.StrictRPFSubnets = report.SecondarySubnets(
 		n.Interfaces, n.State.Interfaces, func(name string) bool { return n.Sysctls.Interfaces[name].StrictRPF })
 	// Read this after n.Status: an engine that reports Synced has already passed its VIPs to the responder.
-	n.L2 = r.drivers.Responder.State()
+	n.L2 = r.drivers.Responder.Status()
 	if len(n.L2.Conflicts) > 0 {
 		ok = r.engine.Query(func(m *election.Machine) { n.NodesByMAC = m.NodesByMAC() })
-	}
-	if n.NeedsReach() {
-		n.Reach, _ = netlink.IPv4Reach() // without it nothing is reported, and the next report tries again
 	}
 	bgpState := r.drivers.router.State()
 	n.State.SecretErrors = bgpState.SecretErrors

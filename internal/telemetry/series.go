@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"k8s.io/utils/ptr"
 )
 
 // Definition describes a metric, without its values. docs/reference/metrics.md lists the definitions of both
@@ -121,10 +120,18 @@ func (g *group[T]) Collect(ch chan<- prometheus.Metric) {
 
 // Latest holds the items of a group that its producer replaces at each change. It is safe for concurrent use. The
 // zero value is empty.
-type Latest[T any] struct{ items atomic.Pointer[[]T] }
+type Latest[T any] struct{ items atomic.Pointer[func() []T] }
 
 // Set replaces the whole state. The slice must not change afterwards.
-func (l *Latest[T]) Set(items []T) { l.items.Store(&items) }
+func (l *Latest[T]) Set(items []T) { l.SetFunc(func() []T { return items }) }
+
+// SetFunc is Set for a state that changes more often than it is scraped. items is called from other goroutines.
+func (l *Latest[T]) SetFunc(items func() []T) { l.items.Store(&items) }
 
 // Get returns the state.
-func (l *Latest[T]) Get() []T { return ptr.Deref(l.items.Load(), nil) }
+func (l *Latest[T]) Get() []T {
+	if items := l.items.Load(); items != nil {
+		return (*items)()
+	}
+	return nil
+}

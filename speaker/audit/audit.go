@@ -17,10 +17,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/election"
-	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/telemetry"
+	"github.com/heraldlb/herald/speaker/announced"
 )
 
 // Withdrawal reasons that appear only in the audit log, never in a status condition.
@@ -31,14 +31,32 @@ const (
 
 // State is what a node announces at one moment.
 type State struct {
-	Plan *announce.Result
-	// VIPs are those of the ARP and NDP responder.
-	VIPs []l2.VIPState
+	announced.State
 	// Interfaces are the interfaces that have a carrier and are not isolated, that is, have not stopped getting answers
 	// to their probes.
 	Interfaces []string
-	Routes     bgp.Desired
-	Sessions   []bgp.SessionState
+	// Carriers is the result of CarriersOf.
+	Carriers Carriers
+}
+
+// Carriers tells for each session and model.Family whether routes reach the router.
+type Carriers map[string][2]bool
+
+// CarriersOf returns the Carriers of the established sessions.
+func CarriersOf(desired []bgp.Session, states []bgp.SessionState) Carriers {
+	carriers := Carriers{}
+	for i := range desired {
+		session := &desired[i]
+		j := slices.IndexFunc(states, func(state bgp.SessionState) bool { return state.Peer == session.Peer })
+		if j < 0 || states[j].State != bgp.Established {
+			continue
+		}
+		carriers[session.Peer] = [2]bool{
+			model.IPv4: session.Key.V4 && !states[j].Unsent[model.IPv4],
+			model.IPv6: session.Key.V6 && !states[j].Unsent[model.IPv6],
+		}
+	}
+	return carriers
 }
 
 // announcement is one IP of one Service, announced with one protocol.
@@ -52,21 +70,12 @@ func (a announcement) compare(b announcement) int {
 	return cmp.Or(a.service.Compare(b.service), a.ip.Compare(b.ip), cmp.Compare(a.protocol, b.protocol))
 }
 
-// sighting is the last time that an announcement was found in a State.
-type sighting struct {
-	// update is the value of Log.updates at that time.
-	update uint64
-	// interfaces are those of an L2 announcement.
-	interfaces []string
-}
-
 // Log is the audit log of one node. Only AddTakeovers may be called concurrently with other methods.
 type Log struct {
 	log  *slog.Logger
 	node model.NodeName
-	// logged is updated in place, because it may have thousands of entries, and nearly all stay.
-	logged  map[announcement]*sighting
-	updates uint64
+	// logged is the State of the last Update.
+	logged State
 
 	mu        sync.Mutex // guards takeovers, and is never held while logging
 	takeovers []election.Takeover
@@ -74,11 +83,7 @@ type Log struct {
 
 // New returns the Log of a node that announces nothing yet.
 func New(node model.NodeName, log *slog.Logger) *Log {
-	return &Log{
-		node:   node,
-		log:    log.With(telemetry.KeyComponent, telemetry.ComponentAudit),
-		logged: map[announcement]*sighting{},
-	}
+	return &Log{node: node, log: log.With(telemetry.KeyComponent, telemetry.ComponentAudit)}
 }
 
 // AddTakeovers queues takeovers for the next Update. It does no I/O.
@@ -88,65 +93,53 @@ func (l *Log) AddTakeovers(takeovers []election.Takeover) {
 	l.takeovers = append(l.takeovers, takeovers...)
 }
 
-// Update logs what has changed since the last call.
+// Update logs what has changed since the last call, withdrawals first.
 func (l *Log) Update(s *State) {
-	l.logTakeovers(s.Plan)
-	l.updates++
-	var added []announcement
-	see := func(a announcement, interfaces []string) {
-		last := l.logged[a]
-		if last == nil {
-			last = &sighting{}
-			l.logged[a] = last
-			added = append(added, a)
+	l.logTakeovers(&s.Plan)
+	changed := s.ChangedSince(&l.logged.State)
+	if !maps.Equal(s.Carriers, l.logged.Carriers) {
+		for key := range s.BGP.Keys() {
+			changed[key] = true
 		}
-		*last = sighting{update: l.updates, interfaces: interfaces}
 	}
-	s.visitL2(see)
-	s.visitBGP(see)
-	for _, a := range l.unseen() {
-		l.about(a).Info("withdrew IP", telemetry.KeyReason, s.whyWithdrawn(a, l.logged[a].interfaces))
-		delete(l.logged, a)
+	before, after := l.logged.announcements(changed), s.announcements(changed)
+	for _, a := range missingFrom(after, before) {
+		l.about(a).Info("withdrew IP", telemetry.KeyReason, s.whyWithdrawn(a, &l.logged))
 	}
-	slices.SortFunc(added, announcement.compare)
-	for _, a := range added {
+	for _, a := range missingFrom(before, after) {
 		l.about(a).Info("announced IP", telemetry.KeyReason, reason.Announcing)
 	}
+	l.logged = *s
 }
 
-// unseen returns the logged announcements that the current update has not found, sorted.
-func (l *Log) unseen() (gone []announcement) {
-	for a, last := range l.logged { // sorted below
-		if last.update != l.updates {
-			gone = append(gone, a)
-		}
-	}
-	slices.SortFunc(gone, announcement.compare)
-	return gone
+// missingFrom returns the announcements of all that are not in some, sorted.
+func missingFrom(some, all map[announcement]bool) []announcement {
+	sorted := slices.SortedFunc(maps.Keys(all), announcement.compare)
+	return slices.DeleteFunc(sorted, func(a announcement) bool { return some[a] })
 }
 
 // Stop logs the end of all announcements, when the speaker exits.
-func (l *Log) Stop(plan *announce.Result) {
+func (l *Log) Stop(plan *announce.Units) {
 	l.logTakeovers(plan)
-	for _, a := range slices.SortedFunc(maps.Keys(l.logged), announcement.compare) {
+	all := l.logged.announcements(l.logged.ChangedSince(&announced.State{}))
+	for _, a := range missingFrom(nil, all) {
 		l.about(a).Info("withdrew IP", telemetry.KeyReason, speakerStopped)
 	}
-	clear(l.logged)
+	l.logged = State{}
 }
 
 // logTakeovers logs the queued takeovers, with one line for each IP of each Service.
-func (l *Log) logTakeovers(plan *announce.Result) {
+func (l *Log) logTakeovers(plan *announce.Units) {
 	l.mu.Lock()
 	takeovers := l.takeovers
 	l.takeovers = nil
 	l.mu.Unlock()
-	compareKey := func(g announce.Group, key netip.Addr) int { return g.Key.Compare(key) }
 	for _, t := range takeovers {
-		i, found := slices.BinarySearchFunc(plan.Groups, t.Key, compareKey)
-		if !found {
+		group := plan.Groups.Get(t.Key)
+		if group == nil {
 			continue // its Services have just been deleted
 		}
-		for _, ip := range plan.Groups[i].Addresses {
+		for _, ip := range group.Addresses {
 			for _, svc := range plan.ServicesAt(ip) {
 				log := l.about(announcement{service: svc.Key, ip: ip, protocol: announce.ProtocolL2})
 				log.Info("moved IP", telemetry.KeyReason, t.Cause, "from", t.From)
@@ -160,54 +153,57 @@ func (l *Log) about(a announcement) *slog.Logger {
 		telemetry.KeyNode, string(l.node), telemetry.KeyProtocol, a.protocol)
 }
 
-// visitL2 visits the VIPs that the node answers for. Those that it is still probing do not count.
-func (s *State) visitL2(visit func(a announcement, interfaces []string)) {
-	for _, vip := range s.VIPs {
-		if len(vip.Interfaces) == 0 {
-			continue
+// announcements returns those of the given Services.
+func (s *State) announcements(services map[model.ServiceKey]bool) map[announcement]bool {
+	all := map[announcement]bool{}
+	for key := range services { // in any order
+		for _, ip := range s.answered(key) {
+			all[announcement{service: key, ip: ip, protocol: announce.ProtocolL2}] = true
 		}
-		for _, svc := range s.Plan.ServicesAt(vip.IP) {
-			visit(announcement{service: svc.Key, ip: vip.IP, protocol: announce.ProtocolL2}, vip.Interfaces)
+		for _, ip := range s.advertised(key) {
+			all[announcement{service: key, ip: ip, protocol: announce.ProtocolBGP}] = true
 		}
 	}
+	return all
 }
 
-// visitBGP visits the IPs that the node advertises on at least one established session.
-func (s *State) visitBGP(visit func(a announcement, interfaces []string)) {
-	carries := map[string][2]bool{} // by peer and model.Family
-	for i := range s.Routes.Sessions {
-		desired := &s.Routes.Sessions[i]
-		j := slices.IndexFunc(s.Sessions, func(state bgp.SessionState) bool { return state.Peer == desired.Peer })
-		if j < 0 || s.Sessions[j].State != bgp.Established {
-			continue
-		}
-		carries[desired.Peer] = [2]bool{
-			model.IPv4: desired.Key.V4 && !s.Sessions[j].Unsent[model.IPv4],
-			model.IPv6: desired.Key.V6 && !s.Sessions[j].Unsent[model.IPv6],
-		}
+// answered returns the IPs of a Service that the node answers for. Those that it is still probing do not count.
+func (s *State) answered(key model.ServiceKey) []netip.Addr {
+	svc := s.Plan.Services.Get(key)
+	if svc == nil {
+		return nil
 	}
-	for svc := range s.Routes.Services.Values() {
-		for _, ip := range svc.Addresses {
-			if slices.ContainsFunc(svc.Peers, func(peer string) bool { return carries[peer][model.FamilyOf(ip)] }) {
-				visit(announcement{service: svc.Service, ip: ip, protocol: announce.ProtocolBGP}, nil)
-			}
-		}
-	}
+	return slices.DeleteFunc(slices.Clone(svc.Assigned), func(ip netip.Addr) bool {
+		vip := s.L2.Get(ip)
+		return vip == nil || len(vip.Interfaces) == 0
+	})
 }
 
-// whyWithdrawn explains the end of an announcement that was made on the given interfaces.
-func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
+// advertised returns the IPs of a Service that the node advertises on at least one established session.
+func (s *State) advertised(key model.ServiceKey) []netip.Addr {
+	routed := s.BGP.Get(key)
+	if routed == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(routed.Addresses), func(ip netip.Addr) bool {
+		return !slices.ContainsFunc(routed.Peers, func(peer string) bool { return s.Carriers[peer][model.FamilyOf(ip)] })
+	})
+}
+
+// whyWithdrawn explains the end of an announcement that was made in an earlier state.
+func (s *State) whyWithdrawn(a announcement, earlier *State) reason.Code {
 	isService := func(svc *model.Service) bool { return svc.Key == a.service }
 	if !slices.ContainsFunc(s.Plan.ServicesAt(a.ip), isService) {
 		return addressReleased
 	}
-	part := s.Plan.PartWith(a.service, a.ip)
-	if why := s.Plan.Explain(a.protocol, part, s.Plan.Self); why.Code != "" {
+	unit := s.Plan.Of(a.service)
+	if why := unit.Explain(a.protocol, unit.PartWith(a.service, a.ip), s.Plan.Self); why.Code != "" {
 		return why.Code
 	}
 	if a.protocol == announce.ProtocolBGP {
 		return s.whyNotAdvertised(a)
 	}
+	interfaces := earlier.L2.Get(a.ip).Interfaces
 	if !slices.ContainsFunc(interfaces, func(name string) bool { return slices.Contains(s.Interfaces, name) }) {
 		return reason.NodeNoInterface
 	}
@@ -217,7 +213,7 @@ func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
 // whyNotAdvertised explains why a route is missing although the plan allows it. If the Service is among the desired
 // routes, no established session carries it. Otherwise the readiness gate (package readiness) is holding it back.
 func (s *State) whyNotAdvertised(a announcement) reason.Code {
-	if s.Routes.Services.Get(a.service) != nil {
+	if s.BGP.Get(a.service) != nil {
 		return reason.NoSession
 	}
 	return reason.ProxyNotReady

@@ -19,7 +19,7 @@ import (
 // If this node's own kernel answers for the VIP, as it does with IPVS and no strictARP, every node's kernel probably
 // does. That cause is reported even if the conflicting MAC address is unknown, because it may belong to a node without
 // a speaker.
-func (n *Node) describeConflict(self model.NodeName, a *l2.VIPState, others []l2.Conflict) string {
+func (n *Node) describeConflict(self model.NodeName, a *l2.VIPStatus, others []l2.Conflict) string {
 	texts := make([]string, len(others))
 	remedy := "find the host with that MAC address, or remove the address from the pool"
 	for i, c := range others {

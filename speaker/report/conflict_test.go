@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -52,7 +50,7 @@ func TestConflictWithVIPOnInterface(t *testing.T) {
 			n.Sysctls.Interfaces = map[string]netlink.InterfaceSysctls{"eth0": {StrictARP: tt.strictARP}}
 			var got v1beta1.ServiceL2StatusStatus
 			conflicts := []l2.Conflict{{Address: vip, Interface: "eth0", MAC: tt.rival}}
-			n.addVIP(&got, "a", &l2.VIPState{IP: vip, Contested: true}, conflicts)
+			n.addVIP(&got, "a", &l2.VIPStatus{IP: vip, Contested: true}, conflicts)
 			if !strings.Contains(got.Message, tt.wantRemedy) {
 				t.Errorf("%q does not say %q", got.Message, tt.wantRemedy)
 			}
@@ -60,20 +58,5 @@ func TestConflictWithVIPOnInterface(t *testing.T) {
 				t.Errorf("%q blames strictARP", got.Message)
 			}
 		})
-	}
-}
-
-func TestUnmonitoredInUse(t *testing.T) {
-	t.Parallel()
-	n := &Node{}
-	n.UnmonitoredInterfaces = []string{"pub0", "mesh0", "pub1"}
-	n.L2.Addresses = []l2.VIPState{
-		{Interfaces: []string{"pub0"}},
-		{Interfaces: []string{"eth0", "mesh0"}},
-		{Interfaces: []string{"pub0"}},
-		{},
-	}
-	if diff := cmp.Diff([]string{"pub0"}, n.unmonitoredInUse()); diff != "" {
-		t.Errorf("interfaces (-want +got):\n%s", diff)
 	}
 }

@@ -3,7 +3,6 @@
 package report
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -11,14 +10,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/speaker/announced"
 )
 
-// healthStatus returns what the health checks have found wrong on the node, or nil if that is nothing.
-func healthStatus(p Plan, n *Node) *v1beta1.HealthStatus {
+// healthStatus returns what the health checks have found wrong on the node, or nil if that is nothing. sysctls
+// are those that turn forwarding off.
+func healthStatus(n *Node, sysctls []string) *v1beta1.HealthStatus {
 	if !n.HealthChecks {
 		return nil
 	}
-	sysctls := forwardingOff(p, n)
 	if len(n.Unanswered) == 0 && len(sysctls) == 0 && n.KubeProxyFault == "" {
 		return nil
 	}
@@ -31,61 +31,38 @@ func healthStatus(p Plan, n *Node) *v1beta1.HealthStatus {
 	}
 }
 
-// forwardingOff returns the sysctls that keep the node from forwarding the traffic of a VIP that it may get, sorted.
+// forwardingOff returns the sysctls that keep the node from forwarding the traffic of a Service that it may get.
 // Without kube-proxy there are none: an eBPF data path may not need the kernel's forwarding.
-func forwardingOff(p Plan, n *Node) []string {
-	if !n.HasKubeProxy {
+func (h *host) forwardingOff(s *announced.State, svc *model.Service) (sysctls []string) {
+	if !h.hasKubeProxy {
 		return nil
 	}
-	// off says for each family whether any interface has forwarding off. It spares most VIPs the search.
-	var off [2]bool
-	for _, settings := range n.Sysctls.Interfaces {
-		for family, name := range settings.ForwardingOff {
-			off[family] = off[family] || name != ""
-		}
-	}
-	if off == [2]bool{} {
-		return nil
-	}
-	usable := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic netlink.Device) bool {
-		return !slices.Contains(n.State.Interfaces, nic.Name)
-	})
-	found := map[string]bool{}
-	eachVIP(p, n, func(vip netip.Addr, named []string) {
-		family := model.FamilyOf(vip)
-		if !off[family] {
-			return
-		}
-		for _, nic := range receivingInterfaces(usable, vip, named) {
-			found[n.Sysctls.Interfaces[nic].ForwardingOff[family]] = true
+	eachVIP(s, svc, func(vip netip.Addr, named []string) {
+		for _, nic := range receivingInterfaces(h.usable, vip, named) {
+			if name := h.sysctls[nic].ForwardingOff[model.FamilyOf(vip)]; name != "" {
+				sysctls = append(sysctls, name)
+			}
 		}
 	})
-	delete(found, "")
-	return slices.Sorted(maps.Keys(found))
+	return sysctls
 }
 
-// eachVIP calls visit for each VIP with health checks that the node may own, or advertises with BGP. named are the
-// interfaces that L2Advertisements allow, or nil for all.
-func eachVIP(p Plan, n *Node, visit func(vip netip.Addr, named []string)) {
-	for i := range p.Plan.Groups {
-		g := &p.Plan.Groups[i]
-		for j, vip := range g.Addresses {
-			if c, ok := g.CandidateFor(j, p.Plan.Self); ok && !g.NoHealthChecks {
-				visit(vip, c.Interfaces)
-			}
+// eachVIP calls visit for each VIP of a Service that has health checks, and that the node may own or advertises with
+// BGP. named are the interfaces that L2Advertisements allow, or nil for all.
+func eachVIP(s *announced.State, svc *model.Service, visit func(vip netip.Addr, named []string)) {
+	unit := s.Plan.Of(svc.Key)
+	for _, vip := range svc.Assigned {
+		g, hasGroup := unit.Group(unit.PartWith(svc.Key, vip))
+		if !hasGroup || g.NoHealthChecks || !g.Has(vip) {
+			continue
+		}
+		if c, ok := g.CandidateFor(slices.Index(g.Addresses, vip), s.Plan.Self); ok {
+			visit(vip, c.Interfaces)
 		}
 	}
-	unchecked := map[model.ServiceKey]bool{}
-	for i := range p.Snapshot.Services {
-		if svc := &p.Snapshot.Services[i]; svc.NoHealthChecks {
-			unchecked[svc.Key] = true
-		}
-	}
-	for routed := range n.Routes.Services.Values() {
-		if !unchecked[routed.Service] {
-			for _, vip := range routed.Addresses {
-				visit(vip, nil)
-			}
+	if routed := s.BGP.Get(svc.Key); routed != nil && !svc.NoHealthChecks {
+		for _, vip := range routed.Addresses {
+			visit(vip, nil)
 		}
 	}
 }

@@ -7,23 +7,21 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/health"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/netlink"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/speaker/announced/announcedtest"
 	"github.com/heraldlb/herald/speaker/report"
 )
 
 // stateOf returns the ConfigurationState that a node writes first, and whether that write is urgent.
-func stateOf(t *testing.T, p report.Plan, n *report.Node) (state v1beta1.ConfigurationStateStatus, urgent bool) {
+func stateOf(t *testing.T, p *model.Snapshot, n *report.Node) (state v1beta1.ConfigurationStateStatus, urgent bool) {
 	t.Helper()
-	writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, p, n, time.Now())
+	writes := writesOf(inputOf(p, n), nil)
 	var obj v1beta1.ConfigurationState
 	if err := json.Unmarshal(writes[0].Patch, &obj); err != nil {
 		t.Fatal(err)
@@ -36,7 +34,7 @@ func TestHungNodeIsUrgent(t *testing.T) {
 	n := &report.Node{}
 	n.Synced = true
 	n.Hung = []model.NodeName{"b"}
-	if state, urgent := stateOf(t, planOf("a"), n); !slices.Equal(state.Hung, []string{"b"}) || !urgent {
+	if state, urgent := stateOf(t, clusterOf("a"), n); !slices.Equal(state.Hung, []string{"b"}) || !urgent {
 		t.Errorf("hung: %v, urgent: %t", state.Hung, urgent)
 	}
 }
@@ -45,20 +43,20 @@ func TestHungNodeIsUrgent(t *testing.T) {
 func TestUnansweredPorts(t *testing.T) {
 	t.Parallel()
 	n := &report.Node{HealthChecks: true, Sysctls: netlink.Sysctls{ConntrackFull: true}}
-	if state, _ := stateOf(t, planOf("a"), n); state.Health != nil {
+	if state, _ := stateOf(t, clusterOf("a"), n); state.Health != nil {
 		t.Errorf("without a failure, it reports %+v", state.Health)
 	}
 	const count = v1beta1.MaxUnansweredPorts + 1
 	for port := range uint16(count) {
 		n.Unanswered = append(n.Unanswered, health.Port{Target: netip.AddrPortFrom(ip, port+1)})
 	}
-	state, _ := stateOf(t, planOf("a"), n)
+	state, _ := stateOf(t, clusterOf("a"), n)
 	h := state.Health
 	if len(h.Unanswered) != v1beta1.MaxUnansweredPorts || h.UnansweredCount != count || !h.ConntrackFull {
 		t.Errorf("%d of %d ports, conntrack full: %t", len(h.Unanswered), h.UnansweredCount, h.ConntrackFull)
 	}
 	n.HealthChecks = false
-	if state, _ := stateOf(t, planOf("a"), n); state.Health != nil {
+	if state, _ := stateOf(t, clusterOf("a"), n); state.Health != nil {
 		t.Error("it reports its health although the checks are off")
 	}
 }
@@ -68,7 +66,9 @@ func TestForwardingOff(t *testing.T) {
 	t.Parallel()
 	onlyBGP := func(s *model.Snapshot, n *report.Node) {
 		s.L2Advertisements = nil
-		n.Routes.Services = bgp.Services{}.With(model.ServiceKey{}, &bgp.ServicePeers{Addresses: []netip.Addr{netip.MustParseAddr("2001:db8::1")}})
+		key := s.Services[0].Key
+		routed := &bgp.ServicePeers{Service: key, Addresses: []netip.Addr{netip.MustParseAddr("2001:db8::1")}}
+		n.Routes.Services = bgp.Services{}.With(key, routed)
 	}
 	for _, tt := range []struct {
 		name   string
@@ -88,9 +88,8 @@ func TestForwardingOff(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			n := nodeWithoutForwarding()
-			p := planOf("a")
-			tt.change(p.Snapshot, n)
-			p.Plan = new(announce.Plan(p.Snapshot, "a"))
+			p := clusterOf("a")
+			tt.change(p, n)
 			var got []string
 			if state, _ := stateOf(t, p, n); state.Health != nil {
 				got = state.Health.ForwardingOff
@@ -117,4 +116,20 @@ func nodeWithoutForwarding() *report.Node {
 		n.Sysctls.Interfaces[nic.Name] = netlink.InterfaceSysctls{ForwardingOff: off}
 	}
 	return n
+}
+
+func TestUnmonitoredInUse(t *testing.T) {
+	t.Parallel()
+	n := &report.Node{}
+	n.UnmonitoredInterfaces = []string{"pub0", "mesh0", "pub1"}
+	s := clusterOf("a")
+	s.Services = nil
+	for i, interfaces := range [][]string{{"pub0"}, {"eth0", "mesh0"}, {"pub0"}, nil} {
+		svc := announcedtest.Service(i)
+		s.Services = append(s.Services, *svc)
+		n.L2.VIPs = n.L2.VIPs.With(svc.Assigned[0], &l2.VIPStatus{IP: svc.Assigned[0], Interfaces: interfaces})
+	}
+	if state, _ := stateOf(t, s, n); !slices.Equal(state.UnmonitoredInterfaces, []string{"pub0"}) {
+		t.Errorf("got %v, want pub0", state.UnmonitoredInterfaces)
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/table"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -26,8 +27,8 @@ import (
 
 var ip = netip.MustParseAddr("192.0.2.1")
 
-// planOf is a plan for one Service, which has an endpoint on each of the nodes.
-func planOf(endpoints ...model.NodeName) report.Plan {
+// clusterOf is a cluster with one Service, which has an endpoint on each of the nodes.
+func clusterOf(endpoints ...model.NodeName) *model.Snapshot {
 	s := &model.Snapshot{
 		Nodes:            []model.Node{{Name: "a"}},
 		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: ip, To: ip}}}},
@@ -39,8 +40,27 @@ func planOf(endpoints ...model.NodeName) report.Plan {
 	for _, n := range endpoints {
 		s.Services[0].Endpoints = append(s.Services[0].Endpoints, model.NodeEndpoints{Node: n, Count: 1})
 	}
-	plan := announce.Plan(s, "a")
-	return report.Plan{Snapshot: s, Plan: &plan}
+	return s
+}
+
+// inputOf returns the input of the node "a", which has no reports yet.
+func inputOf(s *model.Snapshot, n *report.Node) report.Input {
+	plan := (&announce.Units{Self: "a"}).Update(s.Split())
+	return report.Input{Self: status.Speaker{Node: "a"}, Plan: plan, Node: n}
+}
+
+// writesOf returns the writes of a new Reporter.
+func writesOf(in report.Input, reach report.Reach) []status.Write {
+	var r report.Reporter
+	r.Update(in)
+	return r.Writes(reach, time.Unix(0, 0))
+}
+
+func vips(all ...l2.VIPStatus) (t table.Map[netip.Addr, *l2.VIPStatus]) {
+	for _, vip := range all {
+		t = t.With(vip.IP, &vip)
+	}
+	return t
 }
 
 // TestL2Status: the status that a node reports for a Service, for each state of its VIP.
@@ -50,8 +70,8 @@ func TestL2Status(t *testing.T) {
 		otherHost = l2.MAC{2, 0, 0, 0, 0, 9}
 		peer      = l2.MAC{2, 0, 0, 0, 0, 2}
 	)
-	announced := []l2.VIPState{{IP: ip, Interfaces: []string{"eth0"}}}
-	contested := []l2.VIPState{{IP: ip, Contested: true}}
+	announced := vips(l2.VIPStatus{IP: ip, Interfaces: []string{"eth0"}})
+	contested := vips(l2.VIPStatus{IP: ip, Contested: true})
 	conflict := func(mac l2.MAC) []l2.Conflict {
 		return []l2.Conflict{
 			{Address: netip.MustParseAddr("192.0.2.0")},
@@ -61,27 +81,27 @@ func TestL2Status(t *testing.T) {
 	}
 	tests := []struct {
 		name       string
-		state      l2.State
+		state      l2.Status
 		interfaces []netlink.Device
 		want       string // interfaces and reason; empty: no report
 		text       []string
 	}{
-		{"announced", l2.State{Addresses: announced}, nil, "eth0", nil},
-		{"not started yet", l2.State{}, nil, "", nil},
-		{"being probed", l2.State{Addresses: []l2.VIPState{{IP: ip}}}, nil, "", nil},
-		{"lost to a peer for a moment", l2.State{Addresses: contested}, nil, "", nil},
-		{"somebody else's", l2.State{Addresses: contested, Conflicts: conflict(otherHost)}, nil, " AddressConflict",
+		{"announced", l2.Status{VIPs: announced}, nil, "eth0", nil},
+		{"not started yet", l2.Status{}, nil, "", nil},
+		{"being probed", l2.Status{VIPs: vips(l2.VIPStatus{IP: ip})}, nil, "", nil},
+		{"lost to a peer for a moment", l2.Status{VIPs: contested}, nil, "", nil},
+		{"somebody else's", l2.Status{VIPs: contested, Conflicts: conflict(otherHost)}, nil, " AddressConflict",
 			[]string{`node "a" does not announce 192.0.2.1`, "02:00:00:00:00:09 (seen on eth0)", "find the host"}},
 		{
 			"somebody else answers too",
-			l2.State{Addresses: announced, Conflicts: conflict(otherHost)},
+			l2.Status{VIPs: announced, Conflicts: conflict(otherHost)},
 			nil,
 			"eth0 AddressConflict",
 			[]string{`node "a" announces 192.0.2.1, but`, "02:00:00:00:00:09"},
 		},
-		{"a node of the cluster", l2.State{Addresses: contested, Conflicts: conflict(peer)}, nil, " AddressConflict",
+		{"a node of the cluster", l2.Status{VIPs: contested, Conflicts: conflict(peer)}, nil, " AddressConflict",
 			[]string{`node "b" of this cluster, 02:00:00:00:00:02 (seen on eth0)`, "another load balancer runs there"}},
-		{"on an interface of this node", l2.State{Addresses: announced, Conflicts: conflict(otherHost)},
+		{"on an interface of this node", l2.Status{VIPs: announced, Conflicts: conflict(otherHost)},
 			[]netlink.Device{
 				{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}},
 			}, "eth0 AddressConflict",
@@ -96,7 +116,8 @@ func TestL2Status(t *testing.T) {
 				Interfaces: tt.interfaces,
 				NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"},
 			}
-			writes, series := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
+			in := inputOf(clusterOf("a"), n)
+			writes, series := writesOf(in, nil), in.Series()
 			withheld := tt.want == " AddressConflict"
 			got, text := summariseL2Status(t, writes, withheld, tt.name == "a node of the cluster")
 			if got != tt.want {
@@ -120,9 +141,9 @@ func TestSharedIPWithoutEndpoints(t *testing.T) {
 	t.Parallel()
 	n := &report.Node{
 		Status: election.Status{Synced: true},
-		L2:     l2.State{Addresses: []l2.VIPState{{IP: ip, Interfaces: []string{"eth0"}}}},
+		L2:     l2.Status{VIPs: vips(l2.VIPStatus{IP: ip, Interfaces: []string{"eth0"}})},
 	}
-	writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf(), n, time.Now())
+	writes := writesOf(inputOf(clusterOf(), n), nil)
 	if len(writes) != 1 { // its ConfigurationState
 		t.Errorf("writes: %+v", writes)
 	}
@@ -141,7 +162,9 @@ func TestUnreachable(t *testing.T) {
 			Status: election.Status{Synced: synced, Unreachable: []model.NodeName{"b", "c", "d"}},
 			State:  v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}},
 		}
-		writes, _ := report.Writes(status.Speaker{Node: "a"}, objs, planOf("a"), n, time.Now())
+		in := inputOf(clusterOf("a"), n)
+		in.Objects = objs
+		writes := writesOf(in, nil)
 		var p struct {
 			Status v1beta1.ConfigurationStateStatus
 		}
@@ -197,14 +220,14 @@ func TestReportsDrained(t *testing.T) {
 		"announces nothing":   {node: report.Node{Status: synced}, want: true},
 		"no annotation":       {node: report.Node{Status: synced}, inService: true},
 		"not synced":          {},
-		"owns a VIP":          {node: report.Node{Status: synced, L2: l2.State{Addresses: []l2.VIPState{{IP: ip}}}}},
+		"owns a VIP":          {node: report.Node{Status: synced, L2: l2.Status{VIPs: vips(l2.VIPStatus{IP: ip})}}},
 		"old routes":          {node: report.Node{Status: synced, Routes: oneService}},
 		"withdrawal not sent": {node: report.Node{Status: synced, Sessions: oneSent}},
 		"control-plane VIP":   {node: report.Node{Status: synced, Sessions: oneSent, Routes: oneDesired}, want: true},
 	} {
-		p := planOf("a")
-		p.Snapshot.Nodes[0].Drained = !tc.inService
-		writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, p, &tc.node, time.Now())
+		p := clusterOf("a")
+		p.Nodes[0].Drained = !tc.inService
+		writes := writesOf(inputOf(p, &tc.node), nil)
 		if patch := string(writes[0].Patch); strings.Contains(patch, `"drained":true`) != tc.want {
 			t.Errorf("%s: the report is %s", name, patch)
 		}

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -59,10 +60,9 @@ func only(labels map[string]string, keys map[string]bool) (kept map[string]strin
 // ServiceFollower converts the Services whose objects have changed. The zero value is ready to use. It is not safe for
 // concurrent use.
 type ServiceFollower struct {
-	tables   Tables
-	nodePods Versions
-	// endpoints has tables.EndpointSlices by Service.
-	endpoints slicesByService
+	objects   Table[*corev1.Service]
+	endpoints Index[*discoveryv1.EndpointSlice]
+	nodePods  Versions
 	// egress has the Services that depend on the node's Pods.
 	egress   map[model.ServiceKey]bool
 	services model.Services
@@ -78,7 +78,7 @@ func (f *ServiceFollower) Update(t Tables, nodePods []*corev1.Pod, opt Options) 
 	for key := range f.changedServices(t, nodePods) { // in any order
 		var svc *model.Service
 		if obj := t.Services.Get(key); obj != nil {
-			svc = convert(obj, f.endpoints, nodePods, opt)
+			svc = convert(obj, f.endpoints.Of(key), nodePods, opt)
 		}
 		delete(f.egress, key)
 		if svc != nil && svc.Egress != nil {
@@ -95,29 +95,19 @@ func (f *ServiceFollower) Update(t Tables, nodePods []*corev1.Pod, opt Options) 
 	return f.services
 }
 
-// changedServices returns the Services that have a changed object, and brings f.tables and f.endpoints up to date.
+// changedServices returns the Services that have a changed object since the last call.
 func (f *ServiceFollower) changedServices(t Tables, nodePods []*corev1.Pod) map[model.ServiceKey]bool {
-	if f.endpoints == nil {
-		f.endpoints = slicesByService{}
+	if f.egress == nil {
 		f.egress = map[model.ServiceKey]bool{}
 	}
 	changed := map[model.ServiceKey]bool{}
-	for c := range t.Services.Since(f.tables.Services) {
+	for c := range t.Services.Since(f.objects) {
 		changed[c.Key] = true
 	}
-	for c := range t.EndpointSlices.Since(f.tables.EndpointSlices) {
-		if c.Before != nil {
-			f.endpoints.remove(c.Before)
-			changed[ServiceOf(c.Before)] = true
-		}
-		if c.After != nil {
-			f.endpoints.add(c.After)
-			changed[ServiceOf(c.After)] = true
-		}
-	}
+	f.objects = t.Services
+	f.endpoints.Update(t.EndpointSlices, ServiceOf, changed)
 	if f.nodePods.Update(Objects{NodePods: nodePods}) {
 		maps.Copy(changed, f.egress)
 	}
-	f.tables = t
 	return changed
 }

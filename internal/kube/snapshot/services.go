@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
@@ -25,13 +26,13 @@ func (o Options) Serves(s *corev1.Service) bool {
 
 // services converts the Services that Herald serves, oldest first.
 func services(o Objects, opt Options) []model.Service {
-	endpoints := slicesByService{}
+	endpoints := map[model.ServiceKey][]*discoveryv1.EndpointSlice{}
 	for _, s := range o.EndpointSlices {
-		endpoints.add(s)
+		endpoints[ServiceOf(s)] = append(endpoints[ServiceOf(s)], s)
 	}
 	out := make([]model.Service, 0, len(o.Services))
 	for _, obj := range slices.SortedFunc(slices.Values(o.Services), oldestFirst) {
-		if s := convert(obj, endpoints, o.NodePods, opt); s != nil {
+		if s := convert(obj, endpoints[NameOf(obj)], o.NodePods, opt); s != nil {
 			out = append(out, *s)
 		}
 	}
@@ -39,7 +40,9 @@ func services(o Objects, opt Options) []model.Service {
 }
 
 // convert returns nil for a Service that Herald does not serve. One that is being deleted counts while it has an IP.
-func convert(obj *corev1.Service, endpoints slicesByService, nodePods []*corev1.Pod, opt Options) *model.Service {
+func convert(
+	obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, nodePods []*corev1.Pod, opt Options,
+) *model.Service {
 	if !opt.Serves(obj) {
 		return nil
 	}
@@ -47,7 +50,7 @@ func convert(obj *corev1.Service, endpoints slicesByService, nodePods []*corev1.
 	if s.Deleting && len(s.Assigned) == 0 {
 		return nil
 	}
-	s.Egress = egressRequest(obj, endpoints[s.Key], nodePods)
+	s.Egress = egressRequest(obj, endpoints, nodePods)
 	setEndpoints(&s, obj, endpoints)
 	return &s
 }
@@ -106,8 +109,8 @@ func sourceRanges(obj *corev1.Service) (ranges []netip.Prefix) {
 // setEndpoints fills in where the endpoints of a Service are, and which of its IPs and ports they cannot serve.
 // Portless means that no endpoint has a port that the Service names, and Unserved that none serves an IP's family.
 // Neither applies to a Service that is announced regardless of its endpoints (Everywhere).
-func setEndpoints(s *model.Service, obj *corev1.Service, all slicesByService) {
-	endpoints := all.usable(s.Key)
+func setEndpoints(s *model.Service, obj *corev1.Service, all []*discoveryv1.EndpointSlice) {
+	endpoints := usable(all)
 	s.Endpoints = perNode(endpoints)
 	if len(s.Endpoints) == 0 || s.Everywhere {
 		return

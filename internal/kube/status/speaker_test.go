@@ -367,14 +367,14 @@ func TestSpeakerBesideMetalLB(t *testing.T) {
 		if w, _ := status.SpeakerState(self, states, nil, observed, true, now.Time); w.Delete == isMetalLB {
 			t.Errorf("%s: deletes the ConfigurationState = %t", owner, w.Delete)
 		}
-		if got := self.SharesNode(snapshot.Objects{ConfigurationStates: states}); got != isMetalLB {
+		if got := self.SharesNode(states[0]); got != isMetalLB {
 			t.Errorf("%s: SharesNode = %t", owner, got)
 		}
 	}
 	for node, want := range map[string]bool{"node1": true, "node2": false} {
 		report := l2Status("a", node, "web", "")
 		report.OwnerReferences = pod("speaker-ccccc")
-		if got := self.SharesNode(snapshot.Objects{L2Statuses: []*v1beta1.ServiceL2Status{report}}); got != want {
+		if got := self.SharesNode(report); got != want {
 			t.Errorf("MetalLB reports from %s: SharesNode = %t", node, got)
 		}
 	}
