@@ -131,6 +131,11 @@ func (m Map[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) { m.root.walk(yield) }
 }
 
+// From is All for the entries whose keys are not below the given one.
+func (m Map[K, V]) From(key K) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { m.root.walkFrom(key, yield) }
+}
+
 // Keys yields the keys in order.
 func (m Map[K, V]) Keys() iter.Seq[K] {
 	return func(yield func(K) bool) { m.root.walk(func(key K, _ V) bool { return yield(key) }) }

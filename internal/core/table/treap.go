@@ -102,6 +102,17 @@ func (n *node[K, V]) walk(yield func(K, V) bool) bool {
 	return n == nil || (n.left.walk(yield) && yield(n.key, n.value) && n.right.walk(yield))
 }
 
+// walkFrom is walk for the entries whose keys are not below the given one.
+func (n *node[K, V]) walkFrom(key K, yield func(K, V) bool) bool {
+	switch {
+	case n == nil:
+		return true
+	case n.key.Compare(key) < 0:
+		return n.right.walkFrom(key, yield)
+	}
+	return n.left.walkFrom(key, yield) && yield(n.key, n.value) && n.right.walk(yield)
+}
+
 // diff yields the changes from tree a to tree b, and skips the subtrees that they share.
 func diff[K Key[K], V comparable](a, b *node[K, V], yield func(Change[K, V]) bool) bool {
 	switch {
