@@ -256,7 +256,7 @@ func (c *editedCluster) unannounced() map[string][]netip.Addr {
 			}
 		}
 		for _, session := range bgp.Plan(&snap, node.Name, plan.BGP, bgp.Inputs{}).Sessions {
-			for _, route := range session.Routes {
+			for route := range session.Routes.Values() {
 				announced.Insert(route.Prefix.Addr())
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/speaker/failover"
+	"github.com/heraldlb/herald/speaker/routes"
 )
 
 // servingPorts are the health check node ports of a kube-proxy that is never late.
@@ -41,72 +42,50 @@ func TestHealthCheckHosts(t *testing.T) {
 	}
 }
 
-// fixedPorts are health check node ports whose answers a test sets. The others report no endpoint.
-type fixedPorts map[uint16]bool
-
-func (fixedPorts) Set(map[uint16][]healthcheck.NodeIPs) {}
-func (fixedPorts) Changed() <-chan struct{}             { return nil }
-
-func (p fixedPorts) Health(port uint16) readiness.PortState {
-	if p[port] {
-		return readiness.Serving
-	}
-	return readiness.NotServing
+// countingPorts count the calls of Set.
+type countingPorts struct {
+	servingPorts
+	sets *int
 }
 
-// ignoringRouter accepts announcements. Its other methods must not be called.
-type ignoringRouter struct{ router }
+func (p countingPorts) Set(map[uint16][]healthcheck.NodeIPs) { *p.sets++ }
 
-func (ignoringRouter) Set(*model.Snapshot, []announce.Announcement) {}
+// countingRouter counts the calls of Set. Its other methods must not be called.
+type countingRouter struct {
+	router
+	sets *int
+}
 
-// An ingress runs on both nodes, and the only Pod of an older mail server on the same IP moves to n1 and away again.
-// n1 advertises the IP throughout, but with the best rank only while clients can reach the mail server there.
-func TestRankFollowsTheHealthCheckNodePort(t *testing.T) {
+func (r countingRouter) Set(routes.Plan) { *r.sets++ }
+
+// Without BGP, a new Service concerns neither the router, nor the node ports, nor the gate's part of the report.
+func TestGateWakesOnlyThoseConcerned(t *testing.T) {
 	t.Parallel()
-	const mailPort, ingressPort = 30001, 30002
 	vip := netip.MustParseAddr("192.0.2.1")
-	sharer := func(name string, port uint16, endpoints ...model.NodeEndpoints) model.Service {
-		return model.Service{
-			Key: model.ServiceKey{Namespace: "shop", Name: name}, Assigned: []netip.Addr{vip},
-			Local: true, DifferentPods: true, HealthPort: port, Endpoints: endpoints,
-		}
-	}
-	onN1 := model.NodeEndpoints{Node: "n1", Count: 1}
-	onN2 := model.NodeEndpoints{Node: "n2", Count: 1}
-	own, successors := fixedPorts{ingressPort: true}, fixedPorts{}
-	d := drivers{router: ignoringRouter{}, nodePorts: own, successorPorts: successors}
+	var sets int
+	ports := countingPorts{sets: &sets}
+	d := drivers{router: countingRouter{sets: &sets}, nodePorts: ports, successorPorts: ports}
+	report := latest.NewSignal()
 	engine := failover.New(failover.Config{Election: election.Config{Self: "n1"}})
-	g := newGate(0, d, engine, latest.NewSignal(), slog.New(slog.DiscardHandler))
-	now := time.Now()
-	want := func(when string, rank announce.Missing, mail ...model.NodeEndpoints) {
-		t.Helper()
-		s := &model.Snapshot{
-			Nodes:             []model.Node{{Name: "n1"}, {Name: "n2"}},
-			Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: vip, To: vip}}}},
-			BGPAdvertisements: []model.BGPAdvertisement{{Scope: model.Scope{AllPools: true}, AggregationLength: 32}},
-			Peers:             []model.Peer{{Name: "tor"}},
-			Services:          []model.Service{sharer("mail", mailPort, mail...), sharer("ingress", ingressPort, onN1, onN2)},
-		}
-		p := &planned{snapshot: s, plan: announce.Plan(s, "n1")}
-		now = now.Add(100 * time.Millisecond)
-		g.step(now, gateInput{planned: p, vips: p.plan.LocalVIPs()}, readiness.Node{HasRules: true})
-		if got, advertised := g.advertised[vip]; !advertised || got != rank {
-			t.Fatalf("%s: advertised is %t with the rank %d, want %d", when, advertised, got, rank)
-		}
+	g := newGate(time.Millisecond, d, engine, report, slog.New(slog.DiscardHandler))
+	config, services := model.Snapshot{
+		Nodes:            []model.Node{{Name: "n1"}},
+		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: vip, To: vip}}}},
+		L2Advertisements: []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}},
+		Services: []model.Service{
+			{Assigned: []netip.Addr{vip}, Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}}},
+		},
+	}.Split()
+	node := readiness.Node{HasRules: true}
+	empty := (&announce.Units{Self: "n1"}).Update(config, model.Services{})
+	g.step(time.Now(), &planned{bgpUnits: empty}, node)
+	<-report
+	sets = 0
+
+	p := &planned{bgpUnits: empty.Update(config, services)}
+	g.step(g.step(time.Now(), p, node), p, node)
+
+	if open := g.state.Open.Get(vip); !open || sets > 0 || len(report) > 0 {
+		t.Errorf("open is %t, after %d calls of drivers and %d reports; want true, 0 and 0", open, sets, len(report))
 	}
-
-	want("without the Pod", announce.MissingOldest, onN2)
-	want("before kube-proxy has the Pod", announce.MissingOldest, onN1)
-	own[mailPort] = true
-	want("once it has", 0, onN1)
-
-	terminating := model.NodeEndpoints{Node: "n1", Terminating: 1}
-	want("before the successor is ready", 0, terminating, onN2)
-	successors[mailPort] = true
-	want("once it is", announce.MissingOldest, terminating, onN2)
-	delete(successors, mailPort)
-	want("when its port is no longer polled", announce.MissingOldest, terminating, onN2)
-	want("while the port may still count the old Pod", announce.MissingOldest, onN1, onN2)
-	now = now.Add(2 * time.Second)
-	want("afterward", 0, onN1, onN2)
 }

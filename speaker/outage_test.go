@@ -22,9 +22,9 @@ func TestOutdatedPlan(t *testing.T) {
 		expect := func(when string, wantOutdated bool, wantRoutes int) {
 			t.Helper()
 			synctest.Wait()
-			if s := routers.State().Desired.Sessions[0]; s.Outdated != wantOutdated || len(s.Routes) != wantRoutes {
+			if s := routers.State().Desired.Sessions[0]; s.Outdated != wantOutdated || s.Routes.Len() != wantRoutes {
 				t.Errorf("%s: outdated %t with %d routes, want %t with %d",
-					when, s.Outdated, len(s.Routes), wantOutdated, wantRoutes)
+					when, s.Outdated, s.Routes.Len(), wantOutdated, wantRoutes)
 			}
 		}
 		time.Sleep(time.Minute)

@@ -99,7 +99,7 @@ func (s *speaker) checkAdvertised(ctx context.Context, p *planned) error {
 	if !p.input.Saved.IsZero() {
 		return errors.New("there is only a saved plan, which may lack BGPPeers and routes")
 	}
-	if !hasPeers(p.snapshot, p.plan.Self) {
+	if !hasPeers(p.units.Config, p.units.Self) {
 		return nil
 	}
 	state := s.drivers.router.State()
@@ -110,7 +110,7 @@ func (s *speaker) checkAdvertised(ctx context.Context, p *planned) error {
 	startup := bgp.Startup{
 		Desired:       state.Desired.Sessions,
 		States:        state.Sessions,
-		UsedPeers:     p.plan.UsedPeers(),
+		UsedPeers:     p.bgpUnits.UsedPeers(),
 		SharedRouters: s.drivers.controlPlane.Load().Routes().Routers,
 		Remote: func() []bgp.RemoteSession {
 			if s.bgpWait.remote == nil && readErr == nil {

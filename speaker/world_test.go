@@ -32,7 +32,6 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -90,6 +89,7 @@ type worldRoutes struct {
 	mu      sync.Mutex // guards the rest
 	up      bool
 	since   time.Time
+	planner bgp.Planner
 	desired bgp.Desired
 	// left is the value of leaving when Run ended.
 	leaving, left bool
@@ -109,9 +109,9 @@ func (f *worldRoutes) SetLeaving() {
 	f.leaving = true
 }
 
-func (f *worldRoutes) Set(s *model.Snapshot, announcements []announce.Announcement) {
+func (f *worldRoutes) Set(p routes.Plan) {
 	f.mu.Lock()
-	f.desired = bgp.Plan(s, f.node, announcements, bgp.Inputs{})
+	f.desired = f.planner.Configure(p.Config, f.node, p.VIPs, bgp.Inputs{Outdated: p.Outdated})
 	f.mu.Unlock()
 	f.changed()
 }
@@ -126,7 +126,7 @@ func (f *worldRoutes) State() routes.State {
 		state := bgp.SessionState{Peer: s.Peer, State: bgp.Active, Since: f.since}
 		if f.up {
 			state.State = bgp.Established
-			state.Prefixes = len(s.Routes)
+			state.Prefixes = s.Routes.Len()
 		}
 		out.Sessions = append(out.Sessions, state)
 	}

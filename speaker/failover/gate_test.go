@@ -15,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/readiness"
+	"github.com/heraldlb/herald/internal/core/table"
 	"github.com/heraldlb/herald/internal/testing/fake"
 )
 
@@ -73,7 +74,7 @@ func TestReadinessGate(t *testing.T) {
 				}
 			}
 		}
-		open := readiness.State{Open: map[netip.Addr]bool{vip: true}}
+		open := readiness.State{Open: table.Of(map[netip.Addr]bool{vip: true})}
 		expect(nil, "both gates are closed")
 		b.SetGate(open)
 		expect(b, "the gate of b is open")

@@ -74,7 +74,7 @@ func (n *Node) announcesNothing() bool {
 	}
 	desired := map[string]int{}
 	for i := range n.Routes.Sessions {
-		desired[n.Routes.Sessions[i].Peer] = len(n.Routes.Sessions[i].Routes)
+		desired[n.Routes.Sessions[i].Peer] = n.Routes.Sessions[i].Routes.Len()
 	}
 	withdrawing := func(s bgp.SessionState) bool { return s.State == bgp.Established && s.Prefixes > desired[s.Peer] }
 	return !slices.ContainsFunc(n.Sessions.States, withdrawing)

@@ -211,7 +211,7 @@ func TestReportsDrained(t *testing.T) {
 	synced := election.Status{Synced: true}
 	oneSent := status.Sessions{States: []bgp.SessionState{{Peer: "tor", State: bgp.Established, Prefixes: 1}}}
 	oneService := bgp.Desired{Services: bgp.Services{}.With(model.ServiceKey{}, &bgp.ServicePeers{})}
-	oneDesired := bgp.Desired{Sessions: []bgp.Session{{Peer: "tor", Routes: make([]bgp.Route, 1)}}}
+	oneDesired := bgp.Desired{Sessions: []bgp.Session{{Peer: "tor", Routes: bgp.Routes{}.With(netip.Prefix{}, &bgp.Route{})}}}
 	for name, tc := range map[string]struct {
 		node      report.Node
 		inService bool

@@ -77,7 +77,7 @@ func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *bgpS
 func (s *bgpStack) plan() {
 	snap, _ := snapshot.Build(s.objects.read(), snapshot.Options{Namespace: churnNamespace})
 	plan := announce.Plan(&snap, churnNode)
-	s.routes.Set(&snap, plan.BGP)
+	s.routes.Set(Plan{Config: &snap, VIPs: bgp.VIPsOf(plan.BGP)})
 	for len(s.routes.plans) > 0 {
 		time.Sleep(20 * time.Microsecond)
 	}
@@ -265,7 +265,7 @@ func (s *bgpStack) checkRoutes(t *testing.T, peer string, view func() string) {
 	for {
 		want = []string{}
 		for _, session := range s.routes.State().Desired.Sessions {
-			for _, r := range session.Routes {
+			for r := range session.Routes.Values() {
 				if session.Peer == peer {
 					want = append(want, r.Prefix.String())
 				}

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
@@ -21,28 +20,28 @@ import (
 // gateways.
 const pollInterval = 5 * time.Second
 
-// loop handles events until ctx ends. Each event that may change the desired state causes a full reconcile.
+// loop handles events until ctx ends.
 func (r *Routes) loop(ctx context.Context) {
 	dueTimer := time.NewTimer(time.Hour) // fires when a route is due to be advertised
 	defer dueTimer.Stop()
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	for {
-		dirty := false
+		var vipsChanged, configChanged bool
 		select {
 		case <-ctx.Done():
 			return
-		case r.plan = <-r.plans:
-			r.passwords.set(ctx, secretsOf(r.plan.snapshot, r.cfg.Node))
-			dirty = true
+		case p := <-r.plans:
+			configChanged = r.updatePlan(ctx, p)
+			vipsChanged = true
 		case <-r.passwords.changed:
-			dirty = true
+			configChanged = true
 		case c := <-r.controlPlanes:
-			dirty = r.updateControlPlane(c)
+			configChanged = r.updateControlPlane(c)
 		case r.announceable = <-r.announceables:
-			dirty = true
+			vipsChanged = true
 		case <-dueTimer.C:
-			dirty = true
+			vipsChanged = true
 		case <-r.cfg.InterfacesChanged:
 			interfaces := r.cfg.Interfaces()
 			r.updateAddresses(interfaces)
@@ -53,13 +52,27 @@ func (r *Routes) loop(ctx context.Context) {
 			r.syncBFD()
 		case <-poll.C:
 			r.pollBFD()
-			dirty = r.pollGateways()
+			configChanged = r.pollGateways()
 		}
-		if dirty && r.plan.snapshot != nil {
+		if configChanged {
+			r.configured = false
+		}
+		if (vipsChanged || configChanged) && r.plan.Config != nil {
 			nextDue := r.reconcile()
 			dueTimer.Reset(cmp.Or(nextDue, time.Hour))
 		}
 	}
+}
+
+// updatePlan stores a plan, and reports whether more than its VIPs has changed.
+func (r *Routes) updatePlan(ctx context.Context, p Plan) bool {
+	before := r.plan
+	r.plan = p
+	if p.Config == before.Config {
+		return p.Outdated != before.Outdated
+	}
+	r.passwords.set(ctx, secretsOf(p.Config, r.cfg.Node))
+	return true
 }
 
 // updateControlPlane stores the routes for the control-plane VIP, and reports whether they have changed.
@@ -124,21 +137,32 @@ func (r *Routes) pollGateways() bool {
 	if !r.started {
 		return false
 	}
-	return r.peers.refresh(r.plan.snapshot, r.sessions.State())
+	return r.peers.refresh(r.plan.Config, r.sessions.State())
 }
 
 // reconcile computes the desired state from the newest plan, and passes it to the drivers. It returns the time until
 // the next route is due to be advertised, or 0 if none is.
 func (r *Routes) reconcile() time.Duration {
-	due, nextDue := r.dueAnnouncements()
+	due, nextDue := r.dueVIPs()
 	// Start no session while an initial route is waiting: a router with graceful restart would drop the copy of that
 	// route that it has kept from the previous speaker.
 	if r.handoffGate.Starting() {
 		return nextDue
 	}
+	if r.configured {
+		r.updateRoutes(due)
+	} else {
+		r.configure(due)
+	}
+	return nextDue
+}
+
+// configure plans the sessions and all routes.
+func (r *Routes) configure(due bgp.VIPs) {
 	r.started = true
-	r.peers.resolve(r.plan.snapshot, r.sessions.State())
-	desired := bgp.Plan(r.peers.resolved, r.cfg.Node, due, r.inputs())
+	r.configured = true
+	r.peers.resolve(r.plan.Config, r.sessions.State())
+	desired := r.planner.Configure(r.peers.resolved, r.cfg.Node, due, r.inputs())
 
 	r.mu.Lock()
 	r.desired = desired
@@ -146,7 +170,22 @@ func (r *Routes) reconcile() time.Duration {
 	r.mu.Unlock()
 	r.sessions.Set(desired)
 	r.syncBFD()
-	return nextDue
+}
+
+// updateRoutes plans the routes of the VIPs that have changed, and wakes only those whom that concerns.
+func (r *Routes) updateRoutes(due bgp.VIPs) {
+	before := r.desired
+	desired := r.planner.Update(due)
+
+	r.mu.Lock()
+	r.desired = desired
+	r.mu.Unlock()
+	if !slices.Equal(desired.Sessions, before.Sessions) {
+		r.sessions.Set(desired)
+	}
+	if desired.Services != before.Services {
+		r.cfg.Changed()
+	}
 }
 
 func (r *Routes) inputs() bgp.Inputs {
@@ -155,17 +194,18 @@ func (r *Routes) inputs() bgp.Inputs {
 		Previous:     r.desired.Sessions,
 		NoBFD:        r.cfg.NoBFD,
 		ControlPlane: r.controlPlane,
+		Outdated:     r.plan.Outdated,
 	}
 }
 
-// dueAnnouncements returns the plan's announcements that are not waiting for connection handoff, and the time until the
+// dueVIPs returns the plan's VIPs that are not waiting for connection handoff, and the time until the
 // next waiting one times out, or 0 if none is waiting. A new route makes routers rehash established connections to this
 // node, so it waits for the rules that forward them to their original nodes.
-func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
+func (r *Routes) dueVIPs() (bgp.VIPs, time.Duration) {
 	if !r.cfg.ConnectionHandoff {
-		return r.plan.announcements, 0
+		return r.plan.VIPs, 0
 	}
-	return r.handoffGate.Step(r.plan.announcements, r.announceable, time.Now())
+	return r.handoffGate.Step(r.plan.VIPs, r.announceable, time.Now())
 }
 
 // syncBFD updates the BFD sessions from the BGP sessions, and calls Config.Changed.

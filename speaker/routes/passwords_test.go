@@ -167,7 +167,7 @@ func TestOnlyOwnPeersAreWatched(t *testing.T) {
 				inRack := model.Requirement{Key: "rack", Op: model.In, Values: []string{name}}
 				s.Peers[i].NodeSelectors = []model.Selector{{Requirements: []model.Requirement{inRack}}}
 			}
-			r.Set(s, nil)
+			r.Set(Plan{Config: s})
 			synctest.Wait()
 			if got := api.watched(); !slices.Equal(got, []string{rack}) {
 				t.Errorf("a node in rack %s watches %v", rack, got)

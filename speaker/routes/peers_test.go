@@ -42,7 +42,7 @@ func TestGateways(t *testing.T) {
 			r := assemble(cfg, bgpDriver, &fakeBFD{events: make(chan bfd.Event)})
 			ctx, cancel := context.WithCancel(t.Context())
 			go func() { _ = r.Run(ctx) }()
-			r.Set(s, nil)
+			r.Set(Plan{Config: s})
 			synctest.Wait()
 			present.Store(later)
 			time.Sleep(3*pollInterval + time.Second)

@@ -29,7 +29,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -91,7 +90,7 @@ type Config struct {
 	// GatewaysFile is the path of the file that records the default gateways used as BGP peers, so that a speaker that
 	// restarts while a default route is missing connects to the same routers.
 	GatewaysFile string
-	// Changed is called when State may have changed. It must not block.
+	// Changed is called when State may have changed in more than its desired routes. It must not block.
 	Changed func()
 	Logger  *slog.Logger
 }
@@ -101,7 +100,7 @@ type Routes struct {
 	cfg           Config
 	sessions      bgpSessions
 	detector      *detector
-	plans         latest.Value[plan]                // from Set to loop
+	plans         latest.Value[Plan]                // from Set to loop
 	controlPlanes latest.Value[bgp.ControlPlane]    // from SetControlPlane to loop
 	announceables latest.Value[map[netip.Addr]bool] // from SetAnnounceable to loop
 	leaving       atomic.Bool                       // see SetLeaving
@@ -110,9 +109,11 @@ type Routes struct {
 	peers        *peers
 	passwords    *passwords
 	handoffGate  bgp.HandoffGate
-	announceable map[netip.Addr]bool   // the VIPs for which connection handoff is ready
-	started      bool                  // the sessions have been given a desired state
-	plan         plan                  // the newest plan; its snapshot is nil before the first
+	announceable map[netip.Addr]bool // the VIPs for which connection handoff is ready
+	started      bool                // the sessions have been given a desired state
+	plan         Plan                // the newest plan; its Config is nil before the first
+	planner      bgp.Planner
+	configured   bool                  // only the VIPs have changed since planner was configured
 	controlPlane bgp.ControlPlane      // the newest control-plane routes
 	addresses    []netip.Prefix        // the node's addresses when they last changed
 	links        linkStates            // the node's interfaces when they last changed
@@ -123,10 +124,13 @@ type Routes struct {
 	secretErrors map[string]string
 }
 
-// plan holds the arguments of Set.
-type plan struct {
-	snapshot      *model.Snapshot
-	announcements []announce.Announcement
+// Plan is what the node advertises for Services. It is comparable.
+type Plan struct {
+	// Config is the snapshot without Services. All routes are planned again when the pointer changes.
+	Config *model.Snapshot
+	VIPs   bgp.VIPs
+	// Outdated is bgp.Inputs.Outdated.
+	Outdated bool
 }
 
 // State is the desired and the observed BGP state of this node.
@@ -159,7 +163,7 @@ func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions) *Routes {
 		sessions:      sessions,
 		detector:      newDetector(bfdDriver, cfg.Interfaces, sessions.BFDDown, cfg.Changed, bfdLog),
 		passwords:     newPasswords(cfg.Secrets),
-		plans:         latest.New[plan](),
+		plans:         latest.New[Plan](),
 		controlPlanes: latest.New[bgp.ControlPlane](),
 		announceables: latest.New[map[netip.Addr]bool](),
 		peers:         newPeers(cfg),
@@ -172,10 +176,8 @@ func (r *Routes) Sessions() []bgp.SessionState { return r.sessions.State() }
 // BFDSessions returns the state of all BFD sessions, for the metrics.
 func (r *Routes) BFDSessions() []bfd.Status { return r.detector.sessions.State() }
 
-// Set takes the newest snapshot, and this node's BGP announcements for it. It does not block.
-func (r *Routes) Set(s *model.Snapshot, announcements []announce.Announcement) {
-	r.plans.Put(plan{snapshot: s, announcements: announcements})
-}
+// Set takes the newest plan. It does not block.
+func (r *Routes) Set(p Plan) { r.plans.Put(p) }
 
 // SetControlPlane takes the control-plane VIPs to announce, and their routers. It does not block.
 func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.controlPlanes.Put(c) }

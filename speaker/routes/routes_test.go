@@ -44,7 +44,7 @@ func (f *fakeBGP) Set(w bgp.Desired) {
 	text := time.Since(f.begun).Round(10 * time.Millisecond).String()
 	for _, s := range w.Sessions {
 		text += " " + s.Peer
-		for _, r := range s.Routes {
+		for r := range s.Routes.Values() {
 			text += fmt.Sprintf(" %s%v", r.Prefix, r.Communities)
 		}
 	}
@@ -118,6 +118,10 @@ func bgpSnapshot() *model.Snapshot {
 	}
 }
 
+func planOf(s *model.Snapshot) Plan {
+	return Plan{Config: s, VIPs: bgp.VIPsOf(announce.Plan(s, "n1").BGP)}
+}
+
 func bgpService(name, address string) model.Service {
 	return model.Service{
 		Key:           model.ServiceKey{Namespace: "d", Name: name},
@@ -171,10 +175,7 @@ func TestRouter(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
-		plan := func(s *model.Snapshot) {
-			p := announce.Plan(s, "n1")
-			r.Set(s, p.BGP)
-		}
+		plan := func(s *model.Snapshot) { r.Set(planOf(s)) }
 		plan(bgpSnapshot())
 		time.Sleep(100 * time.Millisecond)
 		more := bgpSnapshot()
@@ -197,6 +198,40 @@ func TestRouter(t *testing.T) {
 	})
 }
 
+// With the same configuration, a plan wakes the sessions only for a new route, and the reports only for a new Service.
+func TestOnlyChangesArePassedOn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sessions := &fakeBGP{begun: time.Now()}
+		var reports atomic.Int32
+		cfg := testConfig()
+		cfg.ShutdownDelay = 0
+		cfg.Changed = func() { reports.Add(1) }
+		r := assemble(cfg, sessions, &fakeBFD{})
+		go func() { _ = r.Run(t.Context()) }()
+		config := bgpSnapshot()
+		expect := func(what string, wantSets int, wantReports int32, services ...model.Service) {
+			t.Helper()
+			s := *config
+			s.Services = services
+			r.Set(Plan{Config: config, VIPs: planOf(&s).VIPs})
+			synctest.Wait()
+			sessions.mu.Lock()
+			defer sessions.mu.Unlock()
+			if got := reports.Swap(0); len(sessions.sets) != wantSets || got != wantReports {
+				t.Errorf("%s: sets %q and %d reports, want %d and %d", what, sessions.sets, got, wantSets, wantReports)
+			}
+			sessions.sets = nil
+		}
+		a, sharer := bgpService("a", "198.51.100.1"), bgpService("sharer", "198.51.100.1")
+
+		expect("the first plan", 1, 1, a)
+		expect("an equal plan", 0, 0, a)
+		expect("a new Service on the same IP", 0, 1, a, sharer)
+		expect("a new IP", 1, 1, a, sharer, bgpService("b", "198.51.100.2"))
+	})
+}
+
 // A leaving speaker immediately ends the sessions with graceful restart. The others get the usual notice.
 func TestLeaving(t *testing.T) {
 	t.Parallel()
@@ -204,7 +239,7 @@ func TestLeaving(t *testing.T) {
 		sessions := &fakeBGP{begun: time.Now()}
 		r := assemble(testConfig(), sessions, &fakeBFD{})
 		s := bgpSnapshot()
-		r.Set(s, announce.Plan(s, "n1").BGP)
+		r.Set(planOf(s))
 		r.SetLeaving()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -231,7 +266,7 @@ func TestRouterWithoutGracefulRestart(t *testing.T) {
 			r := assemble(testConfig(), sessions, &fakeBFD{})
 			s := bgpSnapshot()
 			s.Peers = s.Peers[:1]
-			r.Set(s, announce.Plan(s, "n1").BGP)
+			r.Set(planOf(s))
 			r.leaving.Store(leaving)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -259,7 +294,7 @@ func TestRoutesWaitForConnectionHandoff(t *testing.T) {
 			s := bgpSnapshot()
 			s.Peers = s.Peers[:1]
 			s.Services = append(s.Services, more...)
-			r.Set(s, announce.Plan(s, "n1").BGP)
+			r.Set(planOf(s))
 		}
 		plan()
 		time.Sleep(time.Second)
@@ -292,7 +327,7 @@ func TestRouterWithoutPeers(t *testing.T) {
 		go func() { done <- r.Run(ctx) }()
 		s := bgpSnapshot()
 		s.Peers = nil
-		r.Set(s, nil)
+		r.Set(Plan{Config: s})
 		synctest.Wait()
 		cancel()
 		if err := <-done; err != nil || time.Since(bgpDriver.begun) != 0 {
@@ -316,7 +351,7 @@ func TestNoBFD(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
-			r.Set(s, nil)
+			r.Set(Plan{Config: s})
 			synctest.Wait()
 			if got := len(bfdDriver.configured()) == 0; got != off {
 				t.Errorf("NoBFD %t: BFD sessions %v", off, bfdDriver.configured())
@@ -394,7 +429,7 @@ func TestBFDStarts(t *testing.T) {
 			s := bgpSnapshot()
 			s.Peers[0].BFDProfile = "fast"
 			s.BFDProfiles = []model.BFDProfile{{Name: "fast"}}
-			r.Set(s, nil)
+			r.Set(Plan{Config: s})
 			time.Sleep(after - time.Millisecond)
 			for _, held := range []bool{true, false} {
 				synctest.Wait()
@@ -434,7 +469,7 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		s.Peers[0].PeerASN = s.Peers[0].MyASN
 		s.Peers[0].BFDProfile = "fast"
 		s.BFDProfiles = []model.BFDProfile{{Name: "fast"}}
-		r.Set(s, nil)
+		r.Set(Plan{Config: s})
 		for _, multihop := range []bool{true, false} {
 			synctest.Wait()
 			if told := bfdDriver.configured(); len(told) != 1 || told[0].Key.Multihop != multihop {

@@ -32,11 +32,11 @@ func (r *Routes) shutDown() {
 // shutDownGracefully asks the routers of the named sessions to prefer other nodes (graceful shutdown, RFC 8326), and
 // gives them time to do so before the sessions close. So no new connection fails.
 func (r *Routes) shutDownGracefully(peers []string) {
-	due, _ := r.dueAnnouncements()
+	due, _ := r.dueVIPs()
 	inputs := r.inputs()
 	inputs.ShuttingDown = peers
-	lastPlan := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
-	needsNotice := func(s bgp.Session) bool { return slices.Contains(peers, s.Peer) && len(s.Routes) > 0 }
+	lastPlan := r.planner.Configure(r.peers.resolved, r.cfg.Node, due, inputs)
+	needsNotice := func(s bgp.Session) bool { return slices.Contains(peers, s.Peer) && s.Routes.Len() > 0 }
 	if !slices.ContainsFunc(lastPlan.Sessions, needsNotice) {
 		return
 	}

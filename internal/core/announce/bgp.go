@@ -27,20 +27,6 @@ type Announcement struct {
 	Missing Missing `json:",omitempty"`
 }
 
-// Partition returns the announcements whose IP passes a test, and the Services of the others, sorted.
-func Partition(all []Announcement, keep func(netip.Addr) bool) (kept []Announcement, others []model.ServiceKey) {
-	kept = make([]Announcement, 0, len(all))
-	for _, a := range all {
-		if keep(a.Address) {
-			kept = append(kept, a)
-		} else {
-			others = append(others, a.Service)
-		}
-	}
-	slices.SortFunc(others, model.ServiceKey.Compare)
-	return kept, slices.Compact(others)
-}
-
 // planBGP fills in r.BGP and r.TerminatingBGP. Unlike with ARP, any number of nodes may announce a VIP, so no node
 // depends on another.
 func (r *Result) planBGP(services []*model.Service) {
@@ -272,7 +258,7 @@ func (r *Result) BGPVIPs() (vips []netip.Addr) {
 		return nil
 	}
 	for ip := range r.users { // sorted below
-		if len(r.bgpAdsFor(ip, nil)) > 0 {
+		if r.IsBGPVIP(ip) {
 			vips = append(vips, ip)
 		}
 	}
@@ -280,14 +266,22 @@ func (r *Result) BGPVIPs() (vips []netip.Addr) {
 	return vips
 }
 
-// UsedPeers returns the names of the BGPPeers that any announcement in r.BGP is sent to, whichever nodes they select.
-func (r *Result) UsedPeers() (names []string) {
-	ads := make([]int, len(r.BGP))
-	for i := range r.BGP {
-		ads[i] = r.BGP[i].Advertisement
+// IsBGPVIP reports whether an IP is among BGPVIPs.
+func (r *Result) IsBGPVIP(ip netip.Addr) bool {
+	return len(r.snapshot.BGPAdvertisements) > 0 && r.users[ip] != nil && len(r.bgpAdsFor(ip, nil)) > 0
+}
+
+// UsedPeers returns the names of the BGPPeers that any announcement of Self is sent to, whichever nodes they select.
+// It visits all VIPs.
+func (u *Units) UsedPeers() (names []string) {
+	var ads []int
+	for vip := range u.VIPs.Values() {
+		for _, a := range vip.BGP {
+			ads = append(ads, a.Advertisement)
+		}
 	}
-	for i := range r.snapshot.Peers {
-		if peer := &r.snapshot.Peers[i]; r.advertisedTo(ads, peer) {
+	for i := range u.Config.Peers {
+		if peer := &u.Config.Peers[i]; u.base.advertisedTo(ads, peer) {
 			names = append(names, peer.Name)
 		}
 	}

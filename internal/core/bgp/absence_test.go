@@ -56,7 +56,7 @@ func TestReturningNode(t *testing.T) {
 				absence.Heard(begin.Add(-tt.silence))
 			}
 			m := bgp.NewMachine(config(), begin)
-			m.Set([]bgp.Route{{Prefix: pfx("198.51.100.1/32")}})
+			m.Set(routesOf(bgp.Route{Prefix: pfx("198.51.100.1/32")}))
 			open := peerOpen()
 			open.Hold = 0 // leaves no other timer
 			for _, msg := range []bgp.Message{open, bgp.Keepalive{}} {
@@ -74,7 +74,7 @@ func TestOnlyInitialRoutesAreWithheld(t *testing.T) {
 	t.Parallel()
 	m, _ := up(t, config(), peerOpen(), bgp.Route{Prefix: pfx("198.51.100.1/32")})
 	m.Withhold(begin.Add(time.Hour))
-	m.Set(nil)
+	m.Set(bgp.Routes{})
 	if !slices.ContainsFunc(m.Ready().Send, isUpdate) {
 		t.Error("the route was not withdrawn")
 	}

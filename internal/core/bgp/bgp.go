@@ -2,12 +2,12 @@
 
 // Package bgp decides what a node advertises to its routers.
 //
-//	announce.Result --Plan--> Desired: one Session per router, each with its Routes
+//	announcements --Planner-> Desired: one Session per router, each with its Routes
 //	                            |
 //	                            v
 //	Message in, time --> Machine (one connection) --> messages out, or the end of the connection and its reason
 //
-// Before Plan, Resolver fills in the parts of BGPPeers that depend on the node.
+// Before the Planner, Resolver fills in the parts of BGPPeers that depend on the node.
 //
 // Machine is the state machine of RFC 4271, section 8, reduced to what a speaker needs that only advertises: the driver
 // has made the TCP connection already, and routes from the peer are ignored. Whenever the desired routes differ from
@@ -50,7 +50,8 @@ type ServicePeers struct {
 	Peers []string
 }
 
-// Session is a desired session with a router, with everything filled in that depends on the node.
+// Session is a desired session with a router, with everything filled in that depends on the node. It is
+// comparable.
 type Session struct {
 	// Peer is the name of the BGPPeer object. For a default gateway, it is PEER/GATEWAY; see SessionName.
 	Peer string
@@ -70,9 +71,9 @@ type Session struct {
 	// NextHop4 and NextHop6 are addresses from the Node object. Each is the fallback next hop if the session's
 	// interface has no address of that family. Either may be invalid.
 	NextHop4, NextHop6 netip.Addr
-	// Routes are the routes to advertise, sorted by Prefix.
-	Routes []Route
-	// Outdated means that Routes come from an outdated snapshot; see Absence.
+	// Routes are the routes to advertise.
+	Routes Routes
+	// Outdated is Inputs.Outdated.
 	Outdated bool
 }
 
@@ -162,6 +163,9 @@ type Timers struct {
 // DefaultRestart is Timers.Restart if the BGPPeer sets enableGracefulRestart, but not gracefulRestartTime. Most routers
 // have the same default.
 const DefaultRestart = 2 * time.Minute
+
+// Routes is a table of routes by their prefixes. IPv4 comes first.
+type Routes = table.Map[netip.Prefix, *Route]
 
 // Route is a prefix with its path attributes.
 type Route struct {

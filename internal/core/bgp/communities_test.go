@@ -38,7 +38,7 @@ func TestCommunityLimit(t *testing.T) {
 			s.BGPAdvertisements[0].Communities = tt.given
 			s.BGPAdvertisements[1].Communities = wellKnown
 			want := slices.Sorted(slices.Values(slices.Concat(tt.want, wellKnown)))
-			if diff := cmp.Diff(want, plan(&s).Sessions[0].Routes[0].Communities); diff != "" {
+			if diff := cmp.Diff(want, plan(&s).Sessions[0].Routes.Get(pfx("198.51.100.1/32")).Communities); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})

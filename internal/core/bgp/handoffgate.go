@@ -5,8 +5,6 @@ package bgp
 import (
 	"net/netip"
 	"time"
-
-	"github.com/heraldlb/herald/internal/core/announce"
 )
 
 // HandoffGateLimit is the longest time that a route waits for connection handoff. It exceeds the time that a speaker
@@ -20,39 +18,48 @@ const HandoffGateLimit = 5 * time.Second
 // Once a route has passed the gate, it is not held back again as long as it stays desired. The zero value is ready to
 // use.
 type HandoffGate struct {
-	// waitingSince maps each VIP of the last Step to when it started waiting, or to the zero time if it has passed.
+	// desired and due are the argument and the result of the last Step.
+	desired, due VIPs
+	// waitingSince maps each desired VIP that is not due to when it started waiting. It is nil before the first Step.
 	waitingSince map[netip.Addr]time.Time
 	firstStep    time.Time
 }
 
-// Step returns the announcements that may be advertised now, and the time until the next waiting one times out, or 0 if
+// Step returns the VIPs that may be advertised now, and the time until the next waiting one times out, or 0 if
 // none is waiting. ready has the VIPs for which handoff is set up, and the other nodes have had time to learn that
 // (handoffchain.Ready.Announceable). Step does not modify its arguments.
-func (g *HandoffGate) Step(
-	desired []announce.Announcement, ready map[netip.Addr]bool, now time.Time,
-) (due []announce.Announcement, next time.Duration) {
-	before := g.waitingSince
-	if before == nil {
+func (g *HandoffGate) Step(desired VIPs, ready map[netip.Addr]bool, now time.Time) (due VIPs, next time.Duration) {
+	waiting := g.waitingSince
+	if waiting == nil {
 		g.firstStep = now
+		waiting = map[netip.Addr]time.Time{}
 	}
-	g.waitingSince = make(map[netip.Addr]time.Time, len(desired))
-	for _, a := range desired {
-		since, known := before[a.Address]
-		if !known {
-			since = now
+	changes := map[netip.Addr]*VIP{}
+	for c := range desired.Since(g.desired) {
+		switch {
+		case c.Before == nil:
+			waiting[c.Key] = now
+		case g.due.Get(c.Key) != nil:
+			changes[c.Key] = c.After
+		case c.After == nil:
+			delete(waiting, c.Key)
 		}
+	}
+	g.waitingSince = map[netip.Addr]time.Time{}
+	for ip, since := range waiting { // in any order
 		remaining := since.Add(HandoffGateLimit).Sub(now)
-		if ready[a.Address] || remaining <= 0 {
-			g.waitingSince[a.Address] = time.Time{}
-			due = append(due, a)
+		if ready[ip] || remaining <= 0 {
+			changes[ip] = desired.Get(ip)
 			continue
 		}
-		g.waitingSince[a.Address] = since
+		g.waitingSince[ip] = since
 		if next == 0 || remaining < next {
 			next = remaining
 		}
 	}
-	return due, next
+	g.desired = desired
+	g.due = g.due.WithAll(changes)
+	return g.due, next
 }
 
 // Starting reports whether any route from the first Step is still waiting. No session should start while one is: a

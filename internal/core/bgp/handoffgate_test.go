@@ -14,14 +14,14 @@ import (
 func TestHandoffGate(t *testing.T) {
 	t.Parallel()
 	vip := netip.MustParseAddr("198.51.100.1")
-	route := []announce.Announcement{{Address: vip}}
+	route := bgp.VIPsOf([]announce.Announcement{{Address: vip}})
 	ready := map[netip.Addr]bool{vip: true}
 	var gate bgp.HandoffGate
 	now := time.Unix(1e9, 0)
 	for _, step := range []struct {
 		name     string
 		after    time.Duration
-		desired  []announce.Announcement
+		desired  bgp.VIPs
 		ready    map[netip.Addr]bool
 		due      int
 		next     time.Duration
@@ -37,8 +37,8 @@ func TestHandoffGate(t *testing.T) {
 	} {
 		now = now.Add(step.after)
 		due, next := gate.Step(step.desired, step.ready, now)
-		if len(due) != step.due || next != step.next || gate.Starting() != step.starting {
-			t.Errorf("%s: %d are due, the next one in %v; starting: %v", step.name, len(due), next, gate.Starting())
+		if due.Len() != step.due || next != step.next || gate.Starting() != step.starting {
+			t.Errorf("%s: %d are due, the next one in %v; starting: %v", step.name, due.Len(), next, gate.Starting())
 		}
 	}
 }

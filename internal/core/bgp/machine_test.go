@@ -55,7 +55,7 @@ func peerOpen() bgp.Open {
 func up(t *testing.T, cfg bgp.Config, o bgp.Open, routes ...bgp.Route) (*bgp.Machine, []bgp.Message) {
 	t.Helper()
 	m := bgp.NewMachine(cfg, begin)
-	m.Set(routes)
+	m.Set(routesOf(routes...))
 	m.Ready()
 	m.Receive(o, begin)
 	m.Ready()
@@ -73,7 +73,7 @@ func TestMachineEstablishes(t *testing.T) {
 	if diff := cmp.Diff(want, m.Ready().Send, compare); diff != "" {
 		t.Errorf("first (-want +got):\n%s", diff)
 	}
-	m.Set([]bgp.Route{{Prefix: pfx("198.51.100.1/32")}})
+	m.Set(routesOf(bgp.Route{Prefix: pfx("198.51.100.1/32")}))
 	m.Receive(peerOpen(), begin)
 	if diff := cmp.Diff([]bgp.Message{bgp.Keepalive{}}, m.Ready().Send); diff != "" || m.State() != bgp.OpenConfirm {
 		t.Errorf("after OPEN in %s (-want +got):\n%s", m.State(), diff)
@@ -401,7 +401,7 @@ func TestRouteRefresh(t *testing.T) {
 	b := bgp.Route{Prefix: pfx("198.51.100.2/32")}
 	c := bgp.Route{Prefix: pfx("2001:db8:ff::1/128")}
 	m, _ := up(t, cfg, peerOpen(), a, b, c)
-	m.Set([]bgp.Route{b, c})
+	m.Set(routesOf(b, c))
 	m.Receive(bgp.Refresh{Family: model.IPv4}, begin)
 	want := []bgp.Message{
 		bgp.Update{Family: model.IPv4, NextHop: addr("192.0.2.1"), Prefixes: []netip.Prefix{a.Prefix, b.Prefix}},
@@ -583,4 +583,12 @@ func TestProbe(t *testing.T) {
 	if sent := m.Ready().Send; len(sent) != 0 {
 		t.Errorf("sent %v before the router's OPEN", sent)
 	}
+}
+
+// routesOf returns a table with copies of the routes.
+func routesOf(routes ...bgp.Route) (t bgp.Routes) {
+	for _, r := range routes {
+		t = t.With(r.Prefix, &r)
+	}
+	return t
 }

@@ -60,7 +60,7 @@ func TestNameHasNoBrackets(t *testing.T) {
 func TestDerivedRouterIDIsUnicast(t *testing.T) {
 	t.Parallel()
 	for i := range 2000 {
-		p := planner{node: &model.Node{Name: model.NodeName("node" + strconv.Itoa(i))}}
+		p := Planner{node: &model.Node{Name: model.NodeName("node" + strconv.Itoa(i))}}
 		id := p.routerID()
 		if first := id.As4()[0]; first == 0 || first >= 224 || id.IsLoopback() {
 			t.Fatalf("%s has the router ID %s", p.node.Name, id)

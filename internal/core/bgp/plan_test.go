@@ -92,7 +92,7 @@ func plan(s *model.Snapshot) bgp.Desired {
 func lines(w bgp.Desired) []string {
 	var out []string
 	for _, s := range w.Sessions {
-		for _, r := range s.Routes {
+		for r := range s.Routes.Values() {
 			line := fmt.Sprintf("%s %s pref=%d", s.Peer, r.Prefix, r.LocalPref)
 			if r.Prepend > 0 || r.MED > 0 {
 				line += fmt.Sprintf(" prepend=%d med=%d", r.Prepend, r.MED)
@@ -538,7 +538,7 @@ func referenceRoutes(s *model.Snapshot) []string {
 		slices.SortFunc(all, netip.Prefix.Compare)
 		for _, prefix := range slices.Compact(all) {
 			if r, ok := referenceRoute(s, p.Name, prefix); ok {
-				session.Routes = append(session.Routes, r)
+				session.Routes = session.Routes.With(prefix, &r)
 			}
 		}
 		w.Sessions = append(w.Sessions, session)

@@ -5,7 +5,6 @@ package bgp
 import (
 	"net/netip"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -14,10 +13,15 @@ import (
 // adjRIBOut is the Adj-RIB-Out of a session (RFC 4271, section 3.2). It turns the difference between the desired routes
 // and those that were sent into UPDATE messages.
 type adjRIBOut struct {
-	desired, sent []Route     // sorted by prefix, so IPv4 comes first
+	desired, sent countedRoutes
 	hops          []familyHop // one per family of the session; empty until it is established
-	dirty         bool        // desired may differ from sent
 	endOfRIBDue   bool        // the initial routes have not been sent yet
+}
+
+// countedRoutes are routes, and their number in each model.Family.
+type countedRoutes struct {
+	routes Routes
+	counts [2]int
 }
 
 // familyHop is the next hop for the routes of an address family.
@@ -32,15 +36,21 @@ type familyHop struct {
 func (h *familyHop) usable() bool { return h.problem == "" }
 
 // set replaces the desired routes.
-func (t *adjRIBOut) set(routes []Route) {
-	t.desired = routes
-	t.dirty = true
+func (t *adjRIBOut) set(routes Routes) {
+	for c := range routes.Since(t.desired.routes) {
+		family := model.FamilyOf(c.Key.Addr())
+		if c.Before == nil {
+			t.desired.counts[family]++
+		} else if c.After == nil {
+			t.desired.counts[family]--
+		}
+	}
+	t.desired.routes = routes
 }
 
 // open allows routes to be sent. Call it when the session is established.
 func (t *adjRIBOut) open(hops []familyHop) {
 	t.hops = hops
-	t.dirty = true
 	t.endOfRIBDue = true
 }
 
@@ -52,9 +62,9 @@ func (t *adjRIBOut) setHops(hops []familyHop) (out []Message) {
 		switch {
 		case hop == previous:
 		case hop.usable():
-			out = append(out, hop.announcements(hop.filter(t.sent))...)
+			out = append(out, hop.announcements(hop.filter(t.sent.routes))...)
 		case previous.usable():
-			withdrawn, _ := diff(hop.filter(t.sent), nil)
+			withdrawn, _ := hop.diff(t.sent.routes, Routes{})
 			out = append(out, hop.withdrawal(withdrawn)...)
 		}
 	}
@@ -62,20 +72,17 @@ func (t *adjRIBOut) setHops(hops []familyHop) (out []Message) {
 	return out
 }
 
-// filter returns the routes of the family, out of routes that are sorted by prefix.
-func (h *familyHop) filter(routes []Route) []Route {
-	firstIPv6 := sort.Search(len(routes), func(i int) bool { return routes[i].Prefix.Addr().Is6() })
-	if h.family == model.IPv4 {
-		return routes[:firstIPv6]
-	}
-	return routes[firstIPv6:]
+// filter returns the routes of the family.
+func (h *familyHop) filter(routes Routes) []*Route {
+	_, all := h.diff(Routes{}, routes)
+	return all
 }
 
 // count returns the number of prefixes that are advertised to the router.
 func (t *adjRIBOut) count() (n int) {
 	for _, hop := range t.hops {
 		if hop.usable() {
-			n += len(hop.filter(t.sent))
+			n += t.sent.counts[hop.family]
 		}
 	}
 	return n
@@ -85,7 +92,7 @@ func (t *adjRIBOut) count() (n int) {
 func (t *adjRIBOut) notice() string {
 	var texts []string
 	for _, hop := range t.hops {
-		if !hop.usable() && len(hop.filter(t.desired)) > 0 {
+		if !hop.usable() && t.desired.counts[hop.family] > 0 {
 			texts = append(texts, hop.problem)
 		}
 	}
@@ -96,7 +103,7 @@ func (t *adjRIBOut) notice() string {
 func (t *adjRIBOut) refresh(f model.Family) []Message {
 	for _, hop := range t.hops {
 		if hop.family == f && hop.usable() {
-			return append(hop.announcements(hop.filter(t.sent)), hop.endOfRIB())
+			return append(hop.announcements(hop.filter(t.sent.routes)), hop.endOfRIB())
 		}
 	}
 	return nil
@@ -105,13 +112,13 @@ func (t *adjRIBOut) refresh(f model.Family) []Message {
 // changes returns the messages that bring the router to the desired routes, and records those as sent. Each family has
 // its withdrawals, then its announcements, and the first time End-of-RIB.
 func (t *adjRIBOut) changes() []Message {
-	if len(t.hops) == 0 || !t.dirty {
+	if len(t.hops) == 0 {
 		return nil
 	}
 	var out []Message
 	for _, hop := range t.hops {
 		if hop.usable() {
-			withdrawn, updated := diff(hop.filter(t.sent), hop.filter(t.desired))
+			withdrawn, updated := hop.diff(t.sent.routes, t.desired.routes)
 			out = append(out, hop.withdrawal(withdrawn)...)
 			out = append(out, hop.announcements(updated)...)
 		}
@@ -121,7 +128,6 @@ func (t *adjRIBOut) changes() []Message {
 		}
 	}
 	t.sent = t.desired
-	t.dirty = false
 	t.endOfRIBDue = false
 	return out
 }
@@ -139,8 +145,8 @@ func (h *familyHop) withdrawal(prefixes []netip.Prefix) []Message {
 }
 
 // announcements returns one message for each group of routes with the same attributes.
-func (h *familyHop) announcements(routes []Route) []Message {
-	byAttributes := func(a, b Route) int { return a.Attributes.compare(b.Attributes) }
+func (h *familyHop) announcements(routes []*Route) []Message {
+	byAttributes := func(a, b *Route) int { return a.Attributes.compare(b.Attributes) }
 	routes = slices.SortedStableFunc(slices.Values(routes), byAttributes)
 	var out []Message
 	for i := 0; i < len(routes); {
@@ -153,26 +159,16 @@ func (h *familyHop) announcements(routes []Route) []Message {
 	return out
 }
 
-// diff compares two lists of routes, both sorted by prefix. It returns the prefixes that are gone, and the routes that
-// are new or changed.
-func diff(before, after []Route) (withdrawn []netip.Prefix, updated []Route) {
-	i := 0
-	for _, r := range after {
-		for i < len(before) && before[i].Prefix.Compare(r.Prefix) < 0 {
-			withdrawn = append(withdrawn, before[i].Prefix)
-			i++
+// diff returns the prefixes of the family that are gone, and its routes that are new or changed.
+func (h *familyHop) diff(before, after Routes) (withdrawn []netip.Prefix, updated []*Route) {
+	for c := range after.Since(before) {
+		switch {
+		case model.FamilyOf(c.Key.Addr()) != h.family:
+		case c.After == nil:
+			withdrawn = append(withdrawn, c.Key)
+		case c.Before == nil || !c.Before.Equal(c.After.Attributes):
+			updated = append(updated, c.After)
 		}
-		if i < len(before) && before[i].Prefix == r.Prefix {
-			if !before[i].Equal(r.Attributes) {
-				updated = append(updated, r)
-			}
-			i++
-			continue
-		}
-		updated = append(updated, r)
-	}
-	for ; i < len(before); i++ {
-		withdrawn = append(withdrawn, before[i].Prefix)
 	}
 	return withdrawn, updated
 }

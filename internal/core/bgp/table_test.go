@@ -67,7 +67,7 @@ func TestRandomTables(t *testing.T) {
 			if refreshed {
 				m.Receive(bgp.Refresh{Family: model.IPv4}, begin)
 			}
-			m.Set(want)
+			m.Set(routesOf(want...))
 			updates := router.take(m.Ready().Send)
 			if diff := cmp.Diff(after, map[netip.Prefix]string(router), compare); diff != "" {
 				t.Fatalf("run %d, seed %d: the router has something else (-want +got):\n%s", n, seed, diff)

@@ -721,7 +721,7 @@ func TestAnnounces(t *testing.T) {
 		c.run(after)
 		var got []int
 		for i, n := range c.nodes {
-			if len(n.work.BGP.Sessions[0].Routes) > 0 {
+			if n.work.BGP.Sessions[0].Routes.Len() > 0 {
 				got = append(got, i)
 			}
 		}

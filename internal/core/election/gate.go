@@ -55,7 +55,7 @@ func (ga *gate) delaysAnnouncement(g *group, vip netip.Addr) bool {
 	return held
 }
 
-func (ga *gate) isOpen(vip netip.Addr) bool { return !ga.cfg.Gated || ga.state.Open[vip] }
+func (ga *gate) isOpen(vip netip.Addr) bool { return !ga.cfg.Gated || ga.state.Open.Get(vip) }
 
 // isNew reports whether a VIP has never been announced for the Services of its group, according to both their status
 // (Tentative) and the speakers' claims.

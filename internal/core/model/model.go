@@ -40,8 +40,6 @@ func (k ServiceKey) Compare(o ServiceKey) int {
 
 // Snapshot is the part of a cluster's state that Herald uses, at one moment.
 type Snapshot struct {
-	// Outdated means that the API server has been out of reach for a while. Only the speaker sets it.
-	Outdated bool `json:"-"`
 	// Cluster distinguishes this cluster from others that use the same DHCP server. It is empty
 	// unless a pool uses DHCP.
 	Cluster string `json:",omitempty"`

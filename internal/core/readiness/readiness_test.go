@@ -3,6 +3,7 @@
 package readiness_test
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -138,13 +139,13 @@ func TestGate(t *testing.T) {
 				if s.gone {
 					vips = nil
 				}
-				state, next := gate.Step(start.Add(s.at), vips, s.node)
+				state, next := gate.Step(start.Add(s.at), tableOf(vips), s.node)
 				var wantNext time.Time
 				if s.next != 0 {
 					wantNext = start.Add(s.next)
 				}
 				wantOpen := s.waits == "" && !s.gone
-				if state.Open[vip] != wantOpen || state.Waiting[vip] != s.waits || !next.Equal(wantNext) {
+				if state.Open.Get(vip) != wantOpen || state.Waiting[vip] != s.waits || !next.Equal(wantNext) {
 					t.Errorf("step %d: %+v, next step at %v", i, state, next.Sub(start))
 				}
 			}
@@ -159,15 +160,15 @@ func TestReports(t *testing.T) {
 	vips := map[netip.Addr]uint16{netip.MustParseAddr("192.0.2.1"): 0, netip.MustParseAddr("192.0.2.2"): 30000}
 	node := readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyDown}
 	gate := readiness.Gate{Booted: true, Port: func(uint16) readiness.PortState { return readiness.NotServing }}
-	state, _ := gate.Step(now, vips, node)
+	state, _ := gate.Step(now, tableOf(vips), node)
 	if !slices.Equal(state.Ports, []uint16{30000}) || state.Overdue != nil || state.Fault != "" {
 		t.Errorf("at first: %+v", state)
 	}
-	state, _ = gate.Step(now.Add(2*time.Second), vips, node)
+	state, _ = gate.Step(now.Add(2*time.Second), tableOf(vips), node)
 	if !slices.Equal(state.Overdue, []readiness.Condition{readiness.HealthCheckNodePort}) || state.Fault != "" {
 		t.Errorf("after 2 s: %+v", state)
 	}
-	state, _ = gate.Step(now.Add(10*time.Second), vips, node)
+	state, _ = gate.Step(now.Add(10*time.Second), tableOf(vips), node)
 	if state.Ports != nil || state.Overdue != nil || state.Fault != readiness.KubeProxyDown {
 		t.Errorf("after 10 s: %+v", state)
 	}
@@ -199,7 +200,7 @@ func TestCiliumAfterBoot(t *testing.T) {
 			return boot.Add(-tt.uptime).Before(since) && now.Sub(boot) < tt.servesFor
 		}
 		for range 100 {
-			if state, next := gate.Step(now, map[netip.Addr]uint16{ip: 0}, tt.node); !state.Open[ip] {
+			if state, next := gate.Step(now, tableOf(map[netip.Addr]uint16{ip: 0}), tt.node); !state.Open.Get(ip) {
 				now = next
 			}
 		}
@@ -219,13 +220,21 @@ func TestStepKeepsEarlierState(t *testing.T) {
 	var gate readiness.Gate
 	gate.ServedElsewhere = func(netip.Addr) bool { return false }
 
-	first, _ := gate.Step(now, map[netip.Addr]uint16{oldVIP: 0}, node)
-	second, _ := gate.Step(now.Add(time.Second), map[netip.Addr]uint16{newVIP: 0}, node)
+	first, _ := gate.Step(now, tableOf(map[netip.Addr]uint16{oldVIP: 0}), node)
+	second, _ := gate.Step(now.Add(time.Second), tableOf(map[netip.Addr]uint16{newVIP: 0}), node)
 
-	if diff := cmp.Diff(map[netip.Addr]bool{oldVIP: true}, first.Open); diff != "" {
+	if diff := cmp.Diff(map[netip.Addr]bool{oldVIP: true}, maps.Collect(first.Open.All())); diff != "" {
 		t.Errorf("first state (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(map[netip.Addr]bool{newVIP: true}, second.Open); diff != "" {
+	if diff := cmp.Diff(map[netip.Addr]bool{newVIP: true}, maps.Collect(second.Open.All())); diff != "" {
 		t.Errorf("second state (-want +got):\n%s", diff)
 	}
+}
+
+// tableOf returns the table of some VIPs, each with its health check node port.
+func tableOf(ports map[netip.Addr]uint16) (vips readiness.VIPs) {
+	for ip, port := range ports {
+		vips = vips.With(ip, readiness.VIP{Local: true, HealthPort: port})
+	}
+	return vips
 }

@@ -175,7 +175,7 @@ func describeSession(v *ctl.View, node model.NodeName, desired *corebgp.Session)
 	if s.Address == "" && desired.Key.Address.IsValid() {
 		s.Address = desired.Key.Address.String()
 	}
-	s.Desired = len(desired.Routes)
+	s.Desired = desired.Routes.Len()
 	return s
 }
 

@@ -262,7 +262,7 @@ func routesMissing(v *ctl.View, reported *Session, desired *corebgp.Session, pla
 	node := model.NodeName(reported.Node)
 	released := func(key model.ServiceKey) bool { return !holdsBack(v, node, key) }
 	expected := 0
-	for _, r := range desired.Routes {
+	for r := range desired.Routes.Values() {
 		if reported.canSend(r.Prefix) && slices.ContainsFunc(services[r.Prefix], released) {
 			expected++
 		}

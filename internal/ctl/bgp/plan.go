@@ -5,7 +5,6 @@ package bgp
 import (
 	"fmt"
 	"iter"
-	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -119,22 +118,21 @@ func (p *routePlanner) countRoutes(sessions []*plannedSession) []int {
 	for _, members := range classes { // in any order
 		common := p.plan(sessions[members[0]], p.common).Sessions[0].Routes
 		for _, i := range members {
-			counts[i] = len(common) + p.countSpecificRoutes(sessions[i], common)
+			counts[i] = common.Len() + p.countSpecificRoutes(sessions[i], common)
 		}
 	}
 	return counts
 }
 
-// countSpecificRoutes counts the routes that a session has in addition to the common ones, which are sorted by prefix.
-// An aggregate can be for both kinds of Services.
-func (p *routePlanner) countSpecificRoutes(s *plannedSession, common []corebgp.Route) (count int) {
+// countSpecificRoutes counts the routes that a session has in addition to the common ones. An aggregate can be for
+// both kinds of Services.
+func (p *routePlanner) countSpecificRoutes(s *plannedSession, common corebgp.Routes) (count int) {
 	services := p.specificTo(s.node)
 	if len(services) == 0 {
 		return 0
 	}
-	comparePrefix := func(r corebgp.Route, prefix netip.Prefix) int { return r.Prefix.Compare(prefix) }
-	for _, r := range p.plan(s, services).Sessions[0].Routes {
-		if _, isCommon := slices.BinarySearchFunc(common, r.Prefix, comparePrefix); !isCommon {
+	for prefix := range p.plan(s, services).Sessions[0].Routes.Keys() {
+		if common.Get(prefix) == nil {
 			count++
 		}
 	}

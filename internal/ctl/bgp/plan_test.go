@@ -73,8 +73,8 @@ func planEachNode(v *ctl.View) (counts []int, routes []string) {
 		node := v.Snapshot.Nodes[i].Name
 		plan := corebgp.Plan(&v.Snapshot, node, announce.Plan(&v.Snapshot, node).BGP, corebgp.Inputs{})
 		for _, s := range plan.Sessions {
-			counts = append(counts, len(s.Routes))
-			for _, r := range s.Routes {
+			counts = append(counts, s.Routes.Len())
+			for r := range s.Routes.Values() {
 				if s.Key.LocalAS == s.Key.PeerAS {
 					r.Prepend = 0
 				}

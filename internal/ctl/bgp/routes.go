@@ -117,7 +117,7 @@ func (l *routeLister) routesOf(s *plannedSession) []Route {
 func sessionRoutes(s *corebgp.Session, plan *corebgp.Desired, f Filter) []Route {
 	var out []Route
 	services := servicesByPrefix(s, plan)
-	for _, desired := range s.Routes {
+	for desired := range s.Routes.Values() {
 		if !slices.ContainsFunc(services[desired.Prefix], f.admitsService) {
 			continue
 		}
@@ -141,10 +141,10 @@ func sessionRoutes(s *corebgp.Session, plan *corebgp.Desired, f Filter) []Route 
 // servicesByPrefix returns for each route of a session the sorted Services that have an IP in it.
 func servicesByPrefix(s *corebgp.Session, plan *corebgp.Desired) map[netip.Prefix][]model.ServiceKey {
 	lengths := map[int]bool{}
-	for _, r := range s.Routes {
-		lengths[r.Prefix.Bits()] = true
+	for prefix := range s.Routes.Keys() {
+		lengths[prefix.Bits()] = true
 	}
-	out := make(map[netip.Prefix][]model.ServiceKey, len(s.Routes))
+	out := make(map[netip.Prefix][]model.ServiceKey, s.Routes.Len())
 	for svc := range plan.Services.Values() {
 		if !slices.Contains(svc.Peers, s.Peer) {
 			continue

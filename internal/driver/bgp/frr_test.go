@@ -29,9 +29,9 @@ router bgp 64600
 	d, stop := speakUntil(t)
 	s := session(w.router4(1), route("198.51.100.1/32"), route("2001:db8:ff::1/128"))
 	s.Key.V6 = true
-	s.Routes[0].Communities = []uint32{64512<<16 | 7, bgp.GracefulShutdown}
-	s.Routes[0].Large = []model.LargeCommunity{{Global: 64512, Local1: 1, Local2: 2}}
-	s.Routes[0].Bandwidth = 125000
+	routeFor(&s, "198.51.100.1/32").Communities = []uint32{64512<<16 | 7, bgp.GracefulShutdown}
+	routeFor(&s, "198.51.100.1/32").Large = []model.LargeCommunity{{Global: 64512, Local1: 1, Local2: 2}}
+	routeFor(&s, "198.51.100.1/32").Bandwidth = 125000
 	d.Set(desired(s))
 	awaitState(t, d, "tor", established)
 	await(t, "route in FRR", func() bool {
@@ -53,7 +53,7 @@ router bgp 64600
 	}
 
 	since := stateOf(d, "tor").Since
-	s.Routes = []bgp.Route{route("198.51.100.2/32")}
+	s.Routes = routesOf(route("198.51.100.2/32"))
 	d.Set(desired(s))
 	await(t, "change in FRR", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast 198.51.100.2/32"), "best") &&

@@ -398,7 +398,7 @@ func TestSilentRouter(t *testing.T) {
 		d := speak(t)
 		s := sessionAt("bad", at)
 		s.Timers.Hold = 3 * time.Second
-		s.Routes = manyRoutes(t)
+		s.Routes = routesOf(manyRoutes(t)...)
 		d.Set(desired(s))
 		awaitState(t, d, "bad", established)
 		return d

@@ -87,17 +87,17 @@ func startOpenBGPD(t *testing.T, ns *netns.NS, node netip.Addr, key bgp.Key) *ro
 }
 
 // awaitRoutes waits until the daemon has exactly these host routes, and returns its listing.
-func (impl implementation) awaitRoutes(t *testing.T, d *router.Daemon, want []bgp.Route) (listing string) {
+func (impl implementation) awaitRoutes(t *testing.T, d *router.Daemon, want bgp.Routes) (listing string) {
 	t.Helper()
 	netns.Eventually(t, func() error {
 		listing = impl.routes(d)
-		for _, r := range want {
+		for r := range want.Values() {
 			if !strings.Contains(listing, r.Prefix.String()) {
 				return fmt.Errorf("%s is missing:\n%s", r.Prefix, listing)
 			}
 		}
-		if strings.Count(listing, "/32")+strings.Count(listing, "/128") != len(want) {
-			return fmt.Errorf("want only %d routes:\n%s", len(want), listing)
+		if strings.Count(listing, "/32")+strings.Count(listing, "/128") != want.Len() {
+			return fmt.Errorf("want only %d routes:\n%s", want.Len(), listing)
 		}
 		return nil
 	})
@@ -143,8 +143,9 @@ func TestInterop(t *testing.T) {
 				s.Key.LocalAS = tt.localAS
 				s.Key.PeerAS = tt.peerAS
 				s.Key.Password = tt.password
-				s.Routes[0].Attributes = bgp.Attributes{LocalPref: 321, Prepend: 1}
-				s.Routes[1].Attributes = s.Routes[0].Attributes
+				for r := range s.Routes.Values() {
+					r.Attributes = bgp.Attributes{LocalPref: 321, Prepend: 1}
+				}
 				daemon := impl.start(t, w.router, node, s.Key)
 				d := speak(t)
 				d.Set(desired(s))
@@ -152,9 +153,9 @@ func TestInterop(t *testing.T) {
 				if listing := impl.awaitRoutes(t, daemon, s.Routes); strings.Count(listing, tt.attribute) != 2 {
 					t.Errorf("want %q on both routes:\n%s", tt.attribute, listing)
 				}
-				s.Routes = nil
+				s.Routes = bgp.Routes{}
 				d.Set(desired(s))
-				impl.awaitRoutes(t, daemon, nil)
+				impl.awaitRoutes(t, daemon, bgp.Routes{})
 				if got := stateOf(d, "tor"); got.Since != since {
 					t.Errorf("the session was reset: %+v", got)
 				}
@@ -182,7 +183,7 @@ func TestInteropRestarts(t *testing.T) {
 			stop()
 			await(t, "the router notices that the speaker is gone", func() bool { return !impl.established(daemon) })
 			impl.awaitRoutes(t, daemon, s.Routes)
-			s.Routes = []bgp.Route{route("198.51.100.2/32"), route(prefix6)}
+			s.Routes = routesOf(route("198.51.100.2/32"), route(prefix6))
 			d = speak(t)
 			d.Set(desired(s))
 			awaitState(t, d, "tor", established)

@@ -46,7 +46,7 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 		}
 	})
 	snap := manyServices(10_000)
-	plan := func() []bgp.Route {
+	plan := func() bgp.Routes {
 		return bgp.Plan(snap, "n1", announce.Plan(snap, "n1").BGP, bgp.Inputs{}).Sessions[0].Routes
 	}
 	routes := plan()

@@ -94,8 +94,8 @@ func variants() []variant {
 			name: "internal with localPref", n: 14,
 			session: func(s *bgp.Session, _ *world, _ int) {
 				s.Key.LocalAS = 64600
-				for i := range s.Routes {
-					s.Routes[i].LocalPref = 321
+				for r := range s.Routes.Values() {
+					r.LocalPref = 321
 				}
 			},
 			frr: frrGlobal + `
@@ -373,7 +373,7 @@ func (v variant) run(t *testing.T, n int, router func(*world, string) func() str
 	w := newWorld(t, n)
 	view := router(w, config)
 	s := session(w.router4(n))
-	s.Routes = []bgp.Route{route(prefix4), route(prefix6)}
+	s.Routes = routesOf(route(prefix4), route(prefix6))
 	if v.session != nil {
 		v.session(&s, w, n)
 	}

@@ -106,7 +106,7 @@ protocol bgp node {
 `)
 	s := session(w.router4(n), route(prefix4))
 	s.Key.LocalAS = 64600
-	s.Routes[0].LocalPref = 222
+	routeFor(&s, prefix4).LocalPref = 222
 	d := speak(t)
 	d.Set(desired(s))
 	awaitState(t, d, "tor", established)

@@ -147,7 +147,7 @@ protocol bgp node {
 					t.Fatalf("the router lost a route while the speaker was away:\n%s", text)
 				}
 			}
-			s.Routes = s.Routes[:1] // one is gone meanwhile
+			s.Routes = s.Routes.With(netip.MustParsePrefix("198.51.100.2/32"), nil) // one is gone meanwhile
 			second := speak(t)
 			second.Set(desired(s))
 			awaitState(t, second, "tor", established)
@@ -202,20 +202,15 @@ protocol bgp node {
 	for range events {
 		for _, s := range []*bgp.Session{&one, &two} {
 			at := netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 51, 100, byte(r.IntN(40))}), 32)
-			i, have := slices.BinarySearchFunc(
-				s.Routes,
-				at,
-				func(x bgp.Route, p netip.Prefix) int { return x.Prefix.Addr().Compare(p.Addr()) },
-			)
-			s.Routes = slices.Clone(s.Routes)
+			next := &bgp.Route{Prefix: at, Attributes: bgp.Attributes{LocalPref: 100}}
 			switch {
-			case !have:
-				s.Routes = slices.Insert(s.Routes, i, bgp.Route{Prefix: at, Attributes: bgp.Attributes{LocalPref: 100}})
+			case s.Routes.Get(at) == nil:
 			case r.IntN(2) == 0:
-				s.Routes = slices.Delete(s.Routes, i, i+1)
+				next = nil
 			default:
-				s.Routes[i].Communities = []uint32{r.Uint32N(1 << 20)}
+				next.Communities = []uint32{r.Uint32N(1 << 20)}
 			}
+			s.Routes = s.Routes.With(at, next)
 		}
 		switch r.IntN(10) {
 		case 0:
@@ -233,13 +228,13 @@ protocol bgp node {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	want := len(one.Routes)
+	want := one.Routes.Len()
 	await(t, "FRR has what is desired", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast"), fmt.Sprintf("Displayed  %d routes", want))
 	})
 	await(t, "BIRD has what is desired", func() bool {
-		return strings.Contains(b.Show("show", "route", "count"), fmt.Sprintf("%d of ", len(two.Routes))) ||
-			strings.Count(b.Show("show", "route", "protocol", "node"), "unicast") == len(two.Routes)
+		return strings.Contains(b.Show("show", "route", "count"), fmt.Sprintf("%d of ", two.Routes.Len())) ||
+			strings.Count(b.Show("show", "route", "protocol", "node"), "unicast") == two.Routes.Len()
 	})
 	for _, peer := range []string{"frr", "bird"} {
 		if s := stateOf(d, peer); s.Sent[bgp.TypeNotification] != 0 || !established(s) {

@@ -51,7 +51,7 @@ func TestRouterRestartsGracefully(t *testing.T) {
 
 			deleted := deletedRoutes(t, w.router)
 			bird.Stop()
-			s.Routes = routes[1:]
+			s.Routes = routesOf(routes[1:]...)
 			d.Set(desired(s))
 			bird.Start("-R")
 			await(t, "BIRD removes the stale route", func() bool { return !w.router.HasRoute(t, gone) })

@@ -126,7 +126,7 @@ func session(address netip.Addr, routes ...bgp.Route) bgp.Session {
 			RouterID: netip.MustParseAddr("10.9.9.9"), V4: address.Is4(), V6: address.Is6(),
 		},
 		Timers: bgp.Timers{Hold: 90 * time.Second, Restart: bgp.DefaultRestart},
-		Routes: routes,
+		Routes: routesOf(routes...),
 	}
 }
 
@@ -135,3 +135,16 @@ func route(prefix string) bgp.Route {
 }
 
 func desired(sessions ...bgp.Session) bgp.Desired { return bgp.Desired{Sessions: sessions} }
+
+// routesOf returns a table with copies of the routes.
+func routesOf(routes ...bgp.Route) (t bgp.Routes) {
+	for _, r := range routes {
+		t = t.With(r.Prefix, &r)
+	}
+	return t
+}
+
+// routeFor returns the route of a session for a prefix. It may be changed until a Driver has the session.
+func routeFor(s *bgp.Session, prefix string) *bgp.Route {
+	return s.Routes.Get(netip.MustParsePrefix(prefix))
+}

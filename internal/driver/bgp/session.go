@@ -77,11 +77,14 @@ func (s *session) canUpdate(desired *bgp.Session) bool {
 // set updates the routes, timers and next hops of the session.
 func (s *session) set(desired bgp.Session) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+	if desired == s.desired {
+		return
+	}
 	if desired.Timers.Connect != s.desired.Timers.Connect {
 		s.probe.Notify() // the current wait may last for hours
 	}
 	s.desired = desired
-	s.mu.Unlock()
 	s.wake.Notify()
 }
 

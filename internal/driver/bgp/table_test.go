@@ -34,7 +34,7 @@ func TestTenThousandRoutes(t *testing.T) { //nolint:paralleltest // measures the
 				if tt.communities {
 					r.Communities = []uint32{uint32(i)}
 				}
-				s.Routes = append(s.Routes, r)
+				s.Routes = s.Routes.With(r.Prefix, &r)
 			}
 			before := heap()
 			d, stop := speakUntil(t)
@@ -46,7 +46,7 @@ func TestTenThousandRoutes(t *testing.T) { //nolint:paralleltest // measures the
 			t.Logf("10,000 routes after %v, heap grown by %d kB",
 				time.Since(begun).Round(time.Millisecond), (heap()-before)/1024)
 			begun = time.Now()
-			s.Routes = s.Routes[:1]
+			s.Routes = routesOf(*routeFor(&s, "198.18.0.0/32"))
 			d.Set(desired(s))
 			await(t, "one route at FRR", func() bool {
 				return !strings.Contains(count(), " 10000 ") &&

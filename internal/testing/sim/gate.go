@@ -10,6 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/readiness"
+	"github.com/heraldlb/herald/internal/core/table"
 )
 
 const (
@@ -22,10 +23,10 @@ const (
 // gate is the readiness gate of a speaker, with its inputs.
 type gate struct {
 	core readiness.Gate
-	// vips are those for which the node is a candidate, each with its health check node port or 0. The map is nil until
-	// the speaker has a plan.
-	vips map[netip.Addr]uint16
-	node readiness.Node
+	// planned means that the speaker has a plan. vips are those for which the node is a candidate.
+	planned bool
+	vips    readiness.VIPs
+	node    readiness.Node
 }
 
 func (c *Cluster) newGate(n *node) *gate {
@@ -44,7 +45,7 @@ func (c *Cluster) planGate(n *node, groups []announce.Group) {
 	if !c.cfg.Gated || n.speaker == nil {
 		return
 	}
-	vips := map[netip.Addr]uint16{}
+	vips := map[netip.Addr]readiness.VIP{}
 	servedElsewhere := map[netip.Addr]bool{}
 	for i := range groups {
 		g := &groups[i]
@@ -52,12 +53,14 @@ func (c *Cluster) planGate(n *node, groups []announce.Group) {
 		if _, isCandidate := g.Candidate(n.name); !isCandidate {
 			continue
 		}
-		vips[g.Key] = 0
+		vip := readiness.VIP{Local: true}
 		if c.LocalVIPs[g.Key] {
-			vips[g.Key] = healthCheckNodePort
+			vip.HealthPort = healthCheckNodePort
 		}
+		vips[g.Key] = vip
 	}
-	n.speaker.gate.vips = vips
+	n.speaker.gate.planned = true
+	n.speaker.gate.vips = table.Of(vips)
 	n.speaker.gate.core.ServedElsewhere = func(vip netip.Addr) bool { return servedElsewhere[vip] }
 	c.stepGate(n)
 }
@@ -65,7 +68,7 @@ func (c *Cluster) planGate(n *node, groups []announce.Group) {
 // stepGate looks at the data plane of a node, and tells its speaker which VIPs it may take.
 func (c *Cluster) stepGate(n *node) {
 	s := n.speaker
-	if s == nil || s.gate.vips == nil {
+	if s == nil || !s.gate.planned {
 		return
 	}
 	g := s.gate
