@@ -112,8 +112,11 @@ func (h *featureHost) addKernelRules() {
 		return netlink.WatchRules(ctx, rulesChanged, withComponent(h.log, "netlink"))
 	})
 	f := &h.drivers.features
+	collector := ruleset.Collector{ClusterCIDRs: o.ClusterNetworks}
 	f.afterPlan = append(f.afterPlan, func(p *planned) {
-		rules.SetInputs(ruleset.NewInputs(p.snapshot, &p.plan, o.ClusterNetworks))
+		if inputs := collector.Update(p.bgpUnits); inputs != nil {
+			rules.SetInputs(inputs)
+		}
 	})
 	f.dataPlane = append(f.dataPlane, rules.SetDataPlane)
 	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) { state.Rules = rules.Status() })

@@ -329,7 +329,7 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 	plan := announce.Plan(&snap, snap.Nodes[0].Name)
 	plan.Outcomes(&announce.Reports{})
 	bgp.Plan(&snap, plan.Self, plan.BGP, bgp.Inputs{})
-	ruleset.NewInputs(&snap, &plan, nil)
+	new(ruleset.Collector).Update((&announce.Units{Self: plan.Self}).Update(snap.Split()))
 
 	view := ctl.NewView(&cluster.State{Namespace: "herald", Objects: c.Objects})
 	status.New(view)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
@@ -53,8 +52,7 @@ func TestEgressEnforcement(t *testing.T) {
 			}},
 		}
 		tc.change(s)
-		plan := announce.Plan(s, "n1")
-		got := ruleset.NewInputs(s, &plan, nil)
+		got := inputsOf(s)
 		if !cmp.Equal(tc.egress, got.Egress, equal) {
 			t.Errorf("%s: got %v", name, got.Egress)
 		}

@@ -2,7 +2,7 @@
 
 // Package ruleset decides which packet rules a node needs in addition to kube-proxy's. All of them require NET_ADMIN.
 //
-//	announce.Plan --NewInputs--> Inputs --------+
+//	announce.Units --Collector-> Inputs --------+
 //	core/election, core/handoffchain --> Roles -+--Plan--> Desired --> nftables, policy routing
 //	the node's interfaces ----------------------+
 //

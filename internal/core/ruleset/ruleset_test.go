@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -38,11 +39,20 @@ func list(all ...netip.Addr) []netip.Addr { return all }
 
 func members(hop ruleset.Hop) []ruleset.Member { return []ruleset.Member{{Hop: hop}} }
 
-func TestNewInputs(t *testing.T) {
+// inputsOf returns the Inputs of node n1.
+func inputsOf(s *model.Snapshot, clusterCIDRs ...netip.Prefix) *ruleset.Inputs {
+	collector := ruleset.Collector{ClusterCIDRs: clusterCIDRs}
+	return collector.Update((&announce.Units{Self: "n1"}).Update(s.Split()))
+}
+
+func TestInputs(t *testing.T) {
 	t.Parallel()
+	var created time.Time
 	service := func(name string, local bool, assigned ...netip.Addr) model.Service {
+		created = created.Add(time.Second)
 		return model.Service{
-			Key: model.ServiceKey{Name: name}, Local: local, BackendKey: "app", Assigned: assigned,
+			Created: created,
+			Key:     model.ServiceKey{Name: name}, Local: local, BackendKey: "app", Assigned: assigned,
 			Egress: &model.Egress{LocalPodIPs: list(pod, addr("fd00::5"))},
 		}
 	}
@@ -71,9 +81,8 @@ func TestNewInputs(t *testing.T) {
 			), service("not-local", false, second.Next()), service("a", true, first), service("b", true, second),
 		},
 	}
-	plan := announce.Plan(s, "n1")
 	public := &s.L2Advertisements[1]
-	got := ruleset.NewInputs(s, &plan, []netip.Prefix{prefix("10.244.0.1/16")})
+	got := inputsOf(s, prefix("10.244.0.1/16"))
 	want := &ruleset.Inputs{
 		Egress: []ruleset.EgressRequest{
 			{Service: model.ServiceKey{Name: "a"}, VIP: first, Pods: list(pod)},
