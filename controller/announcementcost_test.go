@@ -169,6 +169,10 @@ func BenchmarkAnnouncements(b *testing.B) {
 		c.objs.ConfigurationStates[0] = c.objs.ConfigurationStates[0].DeepCopy()
 		c.objs.ConfigurationStates[0].Status.Unreachable = []string{"node2"}[:c.round%2]
 	}
+	events["a pool edit"] = func(c *largeCluster) {
+		c.objs.Pools[0] = c.objs.Pools[0].DeepCopy()
+		c.objs.Pools[0].Spec.Addresses = []string{"10.100.0.0/16", fmt.Sprintf("10.101.%d.0/24", c.round%2)}
+	}
 	events["a new leader"] = func(c *largeCluster) { c.r = announcementReconciler{opts: c.r.opts} }
 	for _, size := range []struct{ services, nodes int }{{100, 3}, {10_000, 3}, {10_000, 1_000}} {
 		for _, name := range slices.Sorted(maps.Keys(events)) {

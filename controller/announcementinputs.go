@@ -40,7 +40,7 @@ func (in *announcementInputs) update(
 ) (changed serviceSet) {
 	changed = serviceSet{}
 	for c := range tables.Services.Since(in.objects) {
-		changed.Insert(c.Key)
+		changed[c.Key] = true
 		in.unreachable = in.unreachable.With(c.Key, unreachableSeries(c.After, opts))
 	}
 	in.objects = tables.Services
@@ -49,13 +49,15 @@ func (in *announcementInputs) update(
 	objectsChanged := in.config.Update(withoutCounters(objs), opts)
 	in.units = *before.Update(in.config.Config, in.services.Update(tables, nil, opts))
 	for c := range in.units.ByService.Since(before.ByService) {
-		changed.Insert(c.Key)
+		changed[c.Key] = true
 	}
 
 	live := in.reports.live
 	in.reports.updateL2(tables.L2Statuses, changed)
 	if concernsAll := in.reports.updateNodes(objs, objectsChanged, debounce, changed); concernsAll {
-		changed.Insert(slices.Collect(in.units.Services.Keys())...)
+		for key := range in.units.Services.Keys() {
+			changed[key] = true
+		}
 	}
 	if in.reports.live != live || in.units.Config != before.Config {
 		in.outcomes = in.units.Outcomes(in.reports.live)
@@ -129,7 +131,7 @@ type serviceInputs struct {
 
 // service returns the inputs of one Service.
 func (in *announcementInputs) service(key model.ServiceKey) *serviceInputs {
-	statuses := in.reports.l2ByService[key]
+	statuses := in.reports.l2Of(key)
 	l2 := snapshot.L2Reports(statuses)
 	svc := &serviceInputs{
 		superseded: supersededReports(statuses, l2, in.reports.nodes.Speakers),

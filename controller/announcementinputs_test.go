@@ -233,13 +233,13 @@ func TestFullPlanCorrectsAnnouncements(t *testing.T) {
 	s := ownedByA(t)
 	s.answers("b")
 	objs, tables := s.cached()
-	s.a.inputs.reports.l2 = tables.L2Statuses // as if the new report had been handled
+	s.a.inputs.reports.updateL2(tables.L2Statuses, serviceSet{}) // nobody learns which Service has changed
 	if decided := s.a.decide(objs, tables, s.now); len(decided.writes) > 0 {
 		t.Fatalf("the report was not overlooked: %v", decided.writes)
 	}
 
 	decided, differences := s.a.decideAfresh(objs, tables, s.now)
-	if diff := cmp.Diff([]string{"the L2 reports", "the conditions of shop/web"}, differences); diff != "" {
+	if diff := cmp.Diff([]string{"the conditions of shop/web"}, differences); diff != "" {
 		t.Errorf("differences (-want +got):\n%s", diff)
 	}
 	if len(decided.writes) != 1 {

@@ -60,11 +60,12 @@ func (d *debouncer) wasObserved(id subject) bool {
 	return known
 }
 
-// services returns the Services that this reconcile has observed, in no particular order and possibly more than once.
-func (d *debouncer) services() (keys []model.ServiceKey) {
-	for id := range d.current {
+// services returns the Services that this reconcile has observed.
+func (d *debouncer) services() serviceSet {
+	keys := serviceSet{}
+	for id := range d.current { // in any order
 		if id.condition != "" {
-			keys = append(keys, id.service)
+			keys[id.service] = true
 		}
 	}
 	return keys

@@ -13,14 +13,15 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // reportFollower follows what the speakers report, and finds the dead nodes. The zero value is ready to use.
 type reportFollower struct {
 	l2 snapshot.Table[*v1beta1.ServiceL2Status]
-	// l2ByService and l2ByNode index l2. The lists are sorted by name.
-	l2ByService map[model.ServiceKey][]*v1beta1.ServiceL2Status
+	// l2ByService and l2ByNode index l2.
+	l2ByService snapshot.Index[*v1beta1.ServiceL2Status]
 	l2ByNode    map[model.NodeName]sets.Set[*v1beta1.ServiceL2Status]
 
 	// nodes has what all speakers report about their nodes. It has neither Services nor Sessions.
@@ -40,28 +41,22 @@ type reportFollower struct {
 
 // updateL2 takes the current ServiceL2Status objects, and adds the Services of those that differ to changed.
 func (f *reportFollower) updateL2(l2 snapshot.Table[*v1beta1.ServiceL2Status], changed serviceSet) {
-	if f.l2ByService == nil {
-		f.l2ByService = map[model.ServiceKey][]*v1beta1.ServiceL2Status{}
+	f.l2ByService.Update(l2, reportedService, changed)
+	if f.l2ByNode == nil {
 		f.l2ByNode = map[model.NodeName]sets.Set[*v1beta1.ServiceL2Status]{}
 	}
 	for c := range l2.Since(f.l2) {
 		if c.Before != nil {
-			f.removeL2(c.Before)
-			changed.Insert(reportedService(c.Before))
+			f.removeFromNode(c.Before)
 		}
 		if c.After != nil {
-			f.addL2(c.After)
-			changed.Insert(reportedService(c.After))
+			f.addToNode(c.After)
 		}
 	}
 	f.l2 = l2
 }
 
-func (f *reportFollower) addL2(s *v1beta1.ServiceL2Status) {
-	key := reportedService(s)
-	f.l2ByService[key] = append(f.l2ByService[key], s)
-	slices.SortFunc(f.l2ByService[key], compareReports)
-
+func (f *reportFollower) addToNode(s *v1beta1.ServiceL2Status) {
 	node := reporter(s)
 	if f.l2ByNode[node] == nil {
 		f.l2ByNode[node] = sets.New[*v1beta1.ServiceL2Status]()
@@ -69,18 +64,17 @@ func (f *reportFollower) addL2(s *v1beta1.ServiceL2Status) {
 	f.l2ByNode[node].Insert(s)
 }
 
-func (f *reportFollower) removeL2(s *v1beta1.ServiceL2Status) {
-	key := reportedService(s)
-	f.l2ByService[key] = slices.DeleteFunc(f.l2ByService[key], func(x *v1beta1.ServiceL2Status) bool { return x == s })
-	if len(f.l2ByService[key]) == 0 {
-		delete(f.l2ByService, key)
-	}
-
+func (f *reportFollower) removeFromNode(s *v1beta1.ServiceL2Status) {
 	node := reporter(s)
 	f.l2ByNode[node].Delete(s)
 	if len(f.l2ByNode[node]) == 0 {
 		delete(f.l2ByNode, node)
 	}
+}
+
+// l2Of returns the ServiceL2Status objects of a Service, sorted by name.
+func (f *reportFollower) l2Of(key model.ServiceKey) []*v1beta1.ServiceL2Status {
+	return sorted.SetFunc(f.l2ByService.Of(key), compareReports)
 }
 
 // updateNodes takes the current Nodes, ConfigurationStates and BGPSessions. It must follow updateL2. nodesMayDiffer is
@@ -92,7 +86,9 @@ func (f *reportFollower) updateNodes(
 ) (concernsAll bool) {
 	nodesChanged := nodesMayDiffer && f.updateSpeakers(objs)
 	sessionsChanged, waiting := f.updateSessions(objs)
-	changed.Insert(waiting...)
+	for _, key := range waiting {
+		changed[key] = true
+	}
 
 	wasDead := f.dead
 	f.dead, f.ofDeadNodes = f.findDeadNodes(objs.BGPSessions, debounce)
@@ -102,7 +98,9 @@ func (f *reportFollower) updateNodes(
 		f.live = f.withoutDeadNodes()
 	}
 	if concernsAll {
-		changed.Insert(slices.Collect(maps.Keys(f.l2ByService))...) // a report may outlive its Service
+		for s := range f.l2.Values() { // a report may outlive its Service
+			changed[reportedService(s)] = true
+		}
 	}
 	return concernsAll
 }
@@ -161,8 +159,7 @@ func (f *reportFollower) differences(other *reportFollower) (names []string) {
 	if !reflect.DeepEqual(f.nodes, other.nodes) || !reflect.DeepEqual(f.live, other.live) {
 		names = append(names, "the reports about nodes")
 	}
-	sameByService := maps.EqualFunc(f.l2ByService, other.l2ByService, slices.Equal)
-	if !sameByService || !maps.EqualFunc(f.l2ByNode, other.l2ByNode, maps.Equal) {
+	if !maps.EqualFunc(f.l2ByNode, other.l2ByNode, maps.Equal) {
 		names = append(names, "the L2 reports")
 	}
 	return names
