@@ -3,12 +3,12 @@
 package failover
 
 import (
-	"net/netip"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // This file tracks whether clients' TCP connection attempts to the VIPs are answered on this node. The results are only
@@ -31,13 +31,28 @@ func (e *Engine) Clients() (c Clients) {
 	return c
 }
 
-func (e *Engine) setWatchedVIPs(vips []netip.Addr, directory health.Directory) {
+// Unanswered returns Clients().Unanswered, without the cost of copying the counts of all Services.
+func (e *Engine) Unanswered() (ports []health.Port) {
+	e.Query(func(*election.Machine) { ports = e.clients.Unanswered() })
+	return ports
+}
+
+// setWatchedVIPs takes the VIPs and Services of a plan that is about to replace e.plan.
+func (e *Engine) setWatchedVIPs(next *Plan) {
 	if e.cfg.Tap == nil {
 		return
 	}
-	e.clients.SetDirectory(directory)
-	e.tap.VIPs = vips
-	e.cfg.Tap.Set(e.tap)
+	var deleted []model.ServiceKey
+	for c := range next.Services.Since(e.plan.Services) {
+		if c.After == nil {
+			deleted = append(deleted, c.Key)
+		}
+	}
+	e.clients.SetDirectory(next.Directory, deleted...)
+	if next.VIPs != e.tap.VIPs {
+		e.tap.VIPs = next.VIPs
+		e.cfg.Tap.Set(e.tap)
+	}
 }
 
 func (e *Engine) setWatchedNICs(indexes []int, macs []l2.MAC) {

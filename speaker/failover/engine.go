@@ -188,7 +188,7 @@ func (e *Engine) step(input func()) {
 	e.receiveQueued()
 	e.applyPlan()
 	if e.machine.NeedsResponderState() {
-		e.machine.SetResponderState(e.cfg.Responder.State())
+		e.machine.SetResponderState(e.cfg.Responder.Status())
 	}
 	ready := e.machine.Ready()
 	e.execute(&ready)
@@ -232,10 +232,10 @@ func (e *Engine) stop() {
 // setPlan takes a new plan. The machine gets it from applyPlan.
 func (e *Engine) setPlan(p Plan) {
 	namesChanged := !slices.Equal(p.NamedInterfaces, e.plan.NamedInterfaces)
+	e.setWatchedVIPs(&p)
 	e.plan = p
 	e.planIsNew = true
 	e.cfg.Gossip.SetPeers(p.Speakers)
-	e.setWatchedVIPs(p.VIPs, p.Directory)
 	if namesChanged || e.machine.Interfaces() == nil {
 		e.updateInterfaces()
 	}

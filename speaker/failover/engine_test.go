@@ -70,7 +70,8 @@ func (n *testNode) write(what string) {
 
 func (n *testNode) Set(w l2.Desired) {
 	was := n.answers
-	n.answers = len(w.VIPs) > 0 && w.VIPs[0].ProxyFor == l2.MAC{}
+	vips := slices.Collect(w.AllVIPs)
+	n.answers = len(vips) > 0 && vips[0].ProxyFor == l2.MAC{}
 	switch is := n.answers; {
 	case is && !was:
 		n.write("answers")
@@ -102,7 +103,8 @@ func (p *pair) plan(g announce.Group) {
 			groups[0].KeepsTerminating = false
 			groups[0].TerminatingPorts = nil
 		}
-		plan := election.Plan{Groups: groups, Nodes: []model.NodeName{"a", "b"}, Speakers: peers}
+		nodes := []model.NodeName{"a", "b"}
+		plan := election.Plan{Groups: election.GroupsOf(groups...), Nodes: nodes, Speakers: peers}
 		n.engine.SetPlan(Plan{Plan: plan})
 	}
 }

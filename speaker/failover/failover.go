@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/table"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -138,9 +139,11 @@ type Config struct {
 // Plan is the Engine's input from the plan loop.
 type Plan struct {
 	election.Plan
-	// VIPs are those whose clients to watch, and Directory has their Services. They matter only with Drivers.Tap.
-	VIPs      []netip.Addr
+	// VIPs are those whose clients to watch, and Directory finds their Services, which are all in Services. These
+	// matter only with Drivers.Tap.
+	VIPs      table.Map[netip.Addr, bool]
 	Directory health.Directory
+	Services  model.Services
 	// NamedInterfaces are the interfaces that the configuration asks for by name, sorted.
 	NamedInterfaces []string
 }

@@ -58,7 +58,7 @@ func TestReadinessGate(t *testing.T) {
 		}}
 		for e, other := range map[*Engine]model.NodeName{a: "b", b: "a"} {
 			e.SetPlan(Plan{Plan: election.Plan{
-				Groups:   groups,
+				Groups:   election.GroupsOf(groups...),
 				Nodes:    []model.NodeName{"a", "b"},
 				Speakers: map[model.NodeName]netip.AddrPort{other: {}},
 			}})

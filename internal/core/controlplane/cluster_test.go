@@ -207,16 +207,19 @@ func (c *cluster) finishChecks(n *node) {
 
 func (c *cluster) step(n *node, running []*node) {
 	var state l2.State
-	owns := slices.ContainsFunc(n.desired.VIPs, func(v l2.VIP) bool { return v.ProxyFor == l2.MAC{} })
+	var status l2.Status
+	vips := slices.Collect(n.desired.AllVIPs)
+	owns := slices.ContainsFunc(vips, func(v l2.VIP) bool { return v.ProxyFor == l2.MAC{} })
 	if owns && c.now.Before(n.engine.Lease()) {
 		state.Addresses = []l2.VIPState{{IP: address, Interfaces: []string{"eth0"}}}
+		status.VIPs = status.VIPs.With(address, &l2.VIPStatus{IP: address, Interfaces: []string{"eth0"}})
 	}
 	c.stepMachine(n, state)
 	if n.work.Plan != nil {
 		n.engine.SetPlan(*n.work.Plan)
 	}
 	if n.engine.NeedsResponderState() {
-		n.engine.SetResponderState(state)
+		n.engine.SetResponderState(status)
 	}
 	r := n.engine.Ready()
 	n.machine.SetEngineStatus(n.engine.Status())

@@ -286,7 +286,7 @@ func (m *Machine) plan(now time.Time, peers []*peer) *election.Plan {
 	}
 	slices.Sort(plan.Nodes)
 	slices.SortFunc(group.Candidates, func(a, b announce.Candidate) int { return cmp.Compare(a.Node, b.Node) })
-	plan.Groups = []announce.Group{group}
+	plan.Groups = election.GroupsOf(group)
 	return plan
 }
 

@@ -438,7 +438,7 @@ func TestCandidates(t *testing.T) {
 		{Node: "192.0.2.11", Score: 2*int(NotResponding) + 1, Interfaces: []string{"eth0"}},
 		{Node: "192.0.2.12", Score: 2*int(Ready) + 1, Interfaces: []string{"ens3"}},
 	}
-	if diff := cmp.Diff(want, m.Step(now).Plan.Groups[0].Candidates); diff != "" {
+	if diff := cmp.Diff(want, slices.Collect(m.Step(now).Plan.Groups.Values())[0].Candidates); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -69,13 +69,13 @@ func newLargeCluster() *largeCluster {
 			},
 		)
 	}
+	var groups []announce.Group
 	for id := range uint64(10_000) {
 		ip = ip.Next()
-		c.plan.Groups = append(
-			c.plan.Groups,
-			announce.Group{Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1 + id}, Candidates: candidates},
-		)
+		group := announce.Group{Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1 + id}, Candidates: candidates}
+		groups = append(groups, group)
 	}
+	c.plan.Groups = GroupsOf(groups...)
 	return c
 }
 
@@ -86,12 +86,12 @@ func (c *largeCluster) step(input func()) {
 	c.Tick(c.clock)
 	input()
 	if c.NeedsResponderState() {
-		c.SetResponderState(l2.State{})
+		c.SetResponderState(l2.Status{})
 	}
 	r := c.Ready()
 	c.longest = max(c.longest, time.Since(began))
 	if r.Responder != nil {
-		c.answered = len(r.Responder.VIPs)
+		c.answered = r.Responder.VIPs.Len()
 	}
 	heartbeats := slices.DeleteFunc(
 		r.Send,
@@ -145,7 +145,7 @@ func (c *largeCluster) start(others []replication.NodeRecord) {
 func (c *largeCluster) own() {
 	c.start(c.records)
 	c.step(func() {
-		for i, g := range c.plan.Groups {
+		for i, g := range slices.Collect(c.plan.Groups.Values()) {
 			node := c.records[i%len(c.records)].Node
 			c.Receive(
 				&replication.Message{
@@ -162,16 +162,21 @@ func (c *largeCluster) own() {
 
 // remove takes some nodes out of the cluster, which changes each group.
 func (c *largeCluster) remove(nodes []replication.NodeRecord) {
-	p := Plan{Groups: slices.Clone(c.plan.Groups), Nodes: c.plan.Nodes, Speakers: maps.Clone(c.plan.Speakers)}
+	var groups []announce.Group
+	for g := range c.plan.Groups.Values() {
+		groups = append(groups, *g)
+	}
+	p := Plan{Nodes: c.plan.Nodes, Speakers: maps.Clone(c.plan.Speakers)}
 	for _, r := range nodes {
 		delete(p.Speakers, r.Node)
 	}
-	candidates := slices.DeleteFunc(slices.Clone(p.Groups[0].Candidates), func(o announce.Candidate) bool {
+	candidates := slices.DeleteFunc(slices.Clone(groups[0].Candidates), func(o announce.Candidate) bool {
 		return o.Node != c.cfg.Self && !p.Speakers[o.Node].IsValid()
 	})
-	for i := range p.Groups {
-		p.Groups[i].Candidates = candidates
+	for i := range groups {
+		groups[i].Candidates = candidates
 	}
+	p.Groups = GroupsOf(groups...)
 	c.step(func() { c.SetPlan(p) })
 }
 

@@ -49,6 +49,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/table"
 )
 
 // Config configures a Machine.
@@ -77,10 +78,21 @@ type Config struct {
 	Gated bool
 }
 
+// Groups has VIP groups by their keys.
+type Groups = table.Map[netip.Addr, *announce.Group]
+
+// GroupsOf returns a table with the given groups. The caller must not change them afterwards.
+func GroupsOf(groups ...announce.Group) Groups {
+	byKey := make(map[netip.Addr]*announce.Group, len(groups))
+	for i := range groups {
+		byKey[groups[i].Key] = &groups[i]
+	}
+	return table.Of(byKey)
+}
+
 // Plan is what the speaker has derived from the API server.
 type Plan struct {
-	// Groups are the VIP groups, sorted by key.
-	Groups []announce.Group
+	Groups Groups
 	// Nodes are all nodes of the cluster, sorted.
 	Nodes []model.NodeName
 	// Speakers maps each other node that should run a speaker to its gossip address. The address is invalid until the

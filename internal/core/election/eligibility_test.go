@@ -57,12 +57,12 @@ func TestTwoInterfacesOnOneSubnet(t *testing.T) {
 					},
 				)
 			}
-			m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: []announce.Group{{
+			m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: election.GroupsOf(announce.Group{
 				Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1}, Owner: "a",
 				Candidates: []announce.Candidate{{Node: "a", Interfaces: tc.named}},
-			}}})
+			})})
 			var got []string
-			for _, a := range m.Ready().Responder.VIPs {
+			for a := range m.Ready().Responder.AllVIPs {
 				got = append(got, a.Interface.Name)
 			}
 			if !slices.Equal(got, tc.want) {
@@ -83,17 +83,17 @@ func TestInterfaceDisappears(t *testing.T) {
 	m.Tick(now)
 	nic := replication.NICRecord{Name: "vlan7", MAC: l2.MAC{2, 1}, Up: true, Addrs: own}
 	m.SetInterfaces([]election.LocalNIC{{NICRecord: nic, Index: 1}})
-	m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: []announce.Group{{
+	m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: election.GroupsOf(announce.Group{
 		Key: vip, Addresses: []netip.Addr{vip}, IDs: []uint64{1}, Owner: "a",
 		Candidates: []announce.Candidate{{Node: "a"}},
-	}}})
+	})})
 	m.Ready()
 	if state := m.State(vip); state != election.Owner {
 		t.Fatalf("the node is %v", state)
 	}
 	m.Tick(now.Add(time.Second))
 	m.SetInterfaces([]election.LocalNIC{})
-	if answers := m.Ready().Responder.VIPs; len(answers) > 0 {
+	if answers := slices.Collect(m.Ready().Responder.AllVIPs); len(answers) > 0 {
 		t.Errorf("the node still answers: %v", answers)
 	}
 }

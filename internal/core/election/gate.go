@@ -3,6 +3,7 @@
 package election
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -16,23 +17,39 @@ type gate struct {
 	*view
 
 	state readiness.State
+	// waiting has the groups that have been gated since the last SetGate.
+	waiting map[netip.Addr]*group
 }
 
 // SetGate sets the state of the readiness gate.
 func (m *Machine) SetGate(state readiness.State) {
 	m.gate.state = state
-	for _, g := range m.plan.groups {
-		if g.gated {
+	waiting := m.gate.waiting
+	m.gate.waiting = nil
+	for _, key := range slices.SortedFunc(maps.Keys(waiting), netip.Addr.Compare) {
+		if g := waiting[key]; g.gated {
 			g.gated = false
 			m.scheduler.schedule(g, m.now)
 		}
 	}
 }
 
+// setGated records whether a group waits for the gate.
+func (ga *gate) setGated(g *group, gated bool) {
+	g.gated = gated
+	if !gated {
+		return
+	}
+	if ga.waiting == nil {
+		ga.waiting = map[netip.Addr]*group{}
+	}
+	ga.waiting[g.Key] = g
+}
+
 // admits reports whether this node is ready to start announcing a group. The gate only has to be open for one VIP, so
 // that adding a VIP to a group does not delay the failover of the others.
 func (ga *gate) admits(g *group) bool {
-	g.gated = !slices.ContainsFunc(g.Addresses, ga.isOpen)
+	ga.setGated(g, !slices.ContainsFunc(g.Addresses, ga.isOpen))
 	return !g.gated
 }
 
@@ -51,7 +68,7 @@ func (ga *gate) admitsClaim(g *group) bool {
 // delaysAnnouncement reports whether the owner of a group must not announce one of its VIPs yet.
 func (ga *gate) delaysAnnouncement(g *group, vip netip.Addr) bool {
 	held := !ga.isOpen(vip) && ga.isNew(g, vip)
-	g.gated = g.gated || held
+	ga.setGated(g, g.gated || held)
 	return held
 }
 

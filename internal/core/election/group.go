@@ -55,6 +55,7 @@ type group struct {
 	connectionHandoff groupConnectionHandoff
 	scope             groupScope // caches whether the owner is too far away on the ring for this node to be a backup
 	timer             groupTimer
+	counted           censusEntry // what the census has for the group
 }
 
 // claimedIPs returns the IPs under which the group's claim is stored: its VIPs and its key. The key is usually one of

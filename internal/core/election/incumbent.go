@@ -49,6 +49,7 @@ func (r *responderLink) onVIPReply(ip netip.Addr, mac l2.MAC, at time.Time) {
 	replies := &g.incumbency.replies
 	if at.Sub(replies.last) >= incumbentTTL {
 		*replies = nodeReplies{node: node, first: at}
+		r.plan.census.update(g)
 		r.scheduler.reselectPeers = true
 	}
 	if replies.node == node && at.After(replies.last) {

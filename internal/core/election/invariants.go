@@ -18,7 +18,35 @@ func (m *Machine) CheckInvariants() error {
 			return fmt.Errorf("node %s, group %v, state %v: it must hold that %s", m.cfg.Self, g.Key, g.state, broken)
 		}
 	}
+	if broken := m.brokenSummary(); broken != "" {
+		return fmt.Errorf("node %s: it must hold that %s", m.cfg.Self, broken)
+	}
 	return nil
+}
+
+// brokenSummary compares what is updated one group at a time with a pass over all groups. It returns the first
+// difference, or the empty string.
+func (m *Machine) brokenSummary() string {
+	answered := 0
+	for _, g := range m.plan.groups {
+		if g.counted != entryOf(g) {
+			return "the census has each group as it is"
+		}
+		if g.gated && m.gate.waiting[g.Key] != g {
+			return "the gate knows each group that waits for it"
+		}
+		for _, ip := range g.Addresses {
+			emitted := l2.Listed(m.responder.vips.Get(ip))
+			if !slices.Equal(emitted, m.responder.currentAnswers(ip)) {
+				return "the responder has the answers of each group"
+			}
+			answered += min(len(emitted), 1)
+		}
+	}
+	if answered != m.responder.vips.Len() {
+		return "the responder has only VIPs of the plan"
+	}
+	return ""
 }
 
 // brokenInvariant returns the first invariant that a group breaks, or the empty string.

@@ -26,6 +26,7 @@ func TestCheckInvariants(t *testing.T) {
 	} {
 		m, g, _ := afterTakeover()
 		g.timer = groupTimer{}
+		m.responder.emit(&Ready{})
 		if err := m.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}

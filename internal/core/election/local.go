@@ -83,6 +83,8 @@ type nicState struct {
 	// lastOutage is like lastIsolated, but also advances for as long as no host has ever answered on the NIC. A node
 	// with a recent outage loses conflicts; see elector.partitionSize.
 	lastOutage time.Time
+
+	vips vipSearch
 }
 
 // usable reports whether the node may answer on the NIC.
@@ -138,6 +140,7 @@ func (n *localNode) setInterfaces(interfaces []LocalNIC) {
 		}
 		spec.Addrs = withRememberedAddrs(given.Addrs, nic.Addrs)
 		nic.MonitoredNIC = spec
+		nic.vips = vipSearch{}
 		nics[i] = nic
 		specs[i] = spec
 	}
@@ -163,36 +166,6 @@ func withRememberedAddrs(assigned, earlier []netip.Prefix) []netip.Prefix {
 
 // Interfaces returns this node's NICs as it has published them. Callers must not change them.
 func (m *Machine) Interfaces() []replication.NICRecord { return m.table.Record(m.cfg.Self).Interfaces }
-
-// vipInterfaces returns the names of this node's interfaces on whose segments there is a VIP.
-func (n *localNode) vipInterfaces(groups []*group, segments segmentIndex) (names []string) {
-	hasSpeakerIP := func(nic *nicState) bool { return nic.OnSubnet(n.cfg.Addr) }
-	speakerIPOnNoNIC := !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
-	for _, nic := range n.interfaces {
-		// The clients of a VIP that is in no candidate's subnet are expected here; see clientInterfaces.
-		isDefault := speakerIPOnNoNIC || hasSpeakerIP(nic)
-		if slices.ContainsFunc(groups, func(g *group) bool { return n.hasVIPOn(g, nic, segments, isDefault) }) {
-			names = append(names, nic.Name)
-		}
-	}
-	return names
-}
-
-// hasVIPOn reports whether a VIP of a group is on the segment of a local interface, is advertised on it by name, or is
-// in no candidate's subnet while the interface is the default for such VIPs.
-func (n *localNode) hasVIPOn(g *group, nic *nicState, segments segmentIndex, isDefault bool) bool {
-	for i, vip := range g.Addresses {
-		candidate, _ := g.CandidateFor(i, n.cfg.Self)
-		offSubnet := i >= len(g.onSubnet) || !g.onSubnet[i]
-		if segments.onVIPSegment(&nic.NICRecord, vip) || slices.Contains(candidate.Interfaces, nic.Name) {
-			return true
-		}
-		if offSubnet && isDefault {
-			return true
-		}
-	}
-	return false
-}
 
 // solicitationSource returns an IPv6 address of a local interface. It is not valid if the interface has none.
 func (n *localNode) solicitationSource(name string) netip.Addr {

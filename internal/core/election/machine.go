@@ -3,7 +3,6 @@
 package election
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -204,7 +203,7 @@ func (m *Machine) selectPeers() {
 		Speakers:      m.cluster.speakers,
 		Wanted:        m.wantedPeers,
 		Required:      m.connectionHandoff.previousOwnersToMonitor(),
-		VIPInterfaces: m.local.vipInterfaces(m.plan.groups, m.cluster.segments),
+		VIPInterfaces: m.local.vipInterfaces(m.plan, m.cluster),
 		Idle:          m.idle(),
 	})
 	m.scheduler.reselectPeers = false
@@ -219,19 +218,19 @@ func (m *Machine) idle() bool {
 	if m.sync.state != synced || slices.ContainsFunc(m.local.interfaces, isolated) {
 		return false
 	}
-	hasDuty := func(g *group) bool { return g.state.hasDuty() }
-	return len(m.extension.Monitor) == 0 && !slices.ContainsFunc(m.plan.groups, hasDuty)
+	return len(m.extension.Monitor) == 0 && m.plan.census.withDuty == 0
 }
 
 // wantedPeers yields the nodes to monitor: the owners of the groups that this node backs up, other nodes that answer
 // for a group that it owns (for example, because they still run MetalLB; see incumbent.go), and Extension.Monitor.
 func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
-	for _, g := range m.plan.groups {
-		if node := cmp.Or(g.monitor.owner, g.replyingNode(m.now)); node != "" && !yield(node) {
-			return
+	nodes := m.plan.census.monitored.nodes()
+	for g := range m.plan.census.disputed.Values() {
+		if node := g.replyingNode(m.now); node != "" {
+			nodes = append(nodes, node)
 		}
 	}
-	for _, node := range m.extension.Monitor {
+	for _, node := range append(nodes, m.extension.Monitor...) {
 		if !yield(node) {
 			return
 		}

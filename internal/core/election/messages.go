@@ -57,6 +57,7 @@ func (m *Machine) onRecordReceived(change replication.RecordChange) {
 func (m *Machine) onClaimReceived(c replication.Claim) {
 	g := m.plan.byVIP[c.VIP]
 	g.incumbency.onClaim(m.now, g.state, c)
+	m.plan.census.update(g)
 	if c.Owner == m.cfg.Self {
 		// A peer rewrites this node's claim when it yields. Clients may have cached that peer's MAC address, so
 		// announce the VIPs again.

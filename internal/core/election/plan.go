@@ -9,7 +9,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/replication"
-	"github.com/heraldlb/herald/internal/core/ring"
 )
 
 // groupPlan has the groups of the current Plan.
@@ -23,8 +22,13 @@ type groupPlan struct {
 	received bool
 	firstAt  time.Time
 
+	specs  Groups                // Plan.Groups
 	groups []*group              // sorted by key
 	byVIP  map[netip.Addr]*group // by each of their claimedIPs
+	rings  ringIndex
+	census census
+	// outdatedIPs are those for which this node's answers may have changed since the last responderLink.emit.
+	outdatedIPs []netip.Addr
 }
 
 // SetPlan sets the current plan, which the caller must not change afterwards. Only the groups that differ from the last
@@ -34,15 +38,17 @@ func (m *Machine) SetPlan(p Plan) {
 	if first {
 		m.plan.received = true
 		m.plan.firstAt = m.now
-		m.plan.byVIP = make(map[netip.Addr]*group, len(p.Groups))
+		m.plan.byVIP = make(map[netip.Addr]*group, p.Groups.Len())
 		m.scheduler.origin = m.now
 	}
 	nodesChanged := m.cluster.setNodes(m.now, p)
+	if nodesChanged {
+		m.plan.rebuildRings()
+	}
 	if removed := m.plan.setGroups(p.Groups, first); removed {
 		m.responder.stale = true
 	}
-	m.plan.assignRings(nodesChanged)
-	m.ranker.resetScopes(m.plan.groups)
+	m.ranker.resetScopes()
 	m.scheduler.reselectPeers = true
 	if !nodesChanged {
 		return
@@ -54,36 +60,35 @@ func (m *Machine) SetPlan(p Plan) {
 	m.scheduler.requestSweep()
 }
 
-// setGroups merges the sorted groups of a new plan with the sorted groups of the last one, and reports whether it
-// has removed any.
-func (p *groupPlan) setGroups(specs []announce.Group, first bool) (removed bool) {
-	old := p.groups
-	p.groups = make([]*group, len(specs))
+// setGroups handles the groups that differ from those of the last plan, and reports whether it has removed any.
+func (p *groupPlan) setGroups(specs Groups, first bool) (removed bool) {
 	var comparer announce.GroupComparer
-	for i := range specs {
-		spec := &specs[i]
-		for len(old) > 0 && old[0].Key.Less(spec.Key) {
-			p.removeGroup(old[0])
+	byKey := func(g *group, key netip.Addr) int { return g.Key.Compare(key) }
+	for c := range specs.Since(p.specs) {
+		i, _ := slices.BinarySearchFunc(p.groups, c.Key, byKey)
+		switch {
+		case c.Before == nil:
+			p.groups = slices.Insert(p.groups, i, p.addGroup(c.After, first))
+		case c.After == nil:
+			p.removeGroup(p.groups[i])
+			p.groups = slices.Delete(p.groups, i, i+1)
 			removed = true
-			old = old[1:]
+		default:
+			g := p.groups[i]
+			p.rings.remove(g)
+			if comparer.Differ(g.Group, c.After) {
+				p.updateGroup(g, c.After)
+			}
+			g.Group = c.After // even if unchanged, so that the previous plan can be freed
+			p.rings.add(g, p.cluster)
 		}
-		if len(old) == 0 || old[0].Key != spec.Key {
-			p.groups[i] = p.addGroup(spec, first)
-			continue
-		}
-		g := old[0]
-		old = old[1:]
-		if comparer.Differ(g.Group, spec) {
-			p.updateGroup(g, spec)
-		}
-		g.Group = spec // even if unchanged, so that the previous plan can be freed
-		p.groups[i] = g
 	}
-	for _, g := range old {
-		p.removeGroup(g)
-	}
-	return removed || len(old) > 0
+	p.specs = specs
+	return removed
 }
+
+// has reports whether a group is still in the plan.
+func (p *groupPlan) has(g *group) bool { return p.byVIP[g.Key] == g }
 
 // addGroup makes a group that is new in the plan.
 func (p *groupPlan) addGroup(spec *announce.Group, firstPlan bool) *group {
@@ -93,6 +98,8 @@ func (p *groupPlan) addGroup(spec *announce.Group, firstPlan bool) *group {
 		p.detectInvalidClaim(g)
 	}
 	p.registerVIPs(g)
+	p.rings.add(g, p.cluster)
+	p.census.update(g)
 	return g
 }
 
@@ -135,6 +142,8 @@ func (p *groupPlan) detectInvalidClaim(g *group) {
 
 // removeGroup drops a group that has left the plan.
 func (p *groupPlan) removeGroup(g *group) {
+	p.rings.remove(g)
+	p.census.remove(g)
 	for _, ip := range g.claimedIPs() {
 		p.unregisterVIP(g, ip)
 	}
@@ -145,6 +154,7 @@ func (p *groupPlan) registerVIPs(g *group) {
 	for _, ip := range g.claimedIPs() {
 		p.byVIP[ip] = g
 		p.replicator.Track(ip)
+		p.outdatedIPs = append(p.outdatedIPs, ip)
 	}
 	p.scheduler.schedule(g, p.now)
 }
@@ -154,34 +164,15 @@ func (p *groupPlan) unregisterVIP(g *group, ip netip.Addr) {
 	if p.byVIP[ip] == g {
 		delete(p.byVIP, ip)
 		p.replicator.Untrack(ip)
+		p.outdatedIPs = append(p.outdatedIPs, ip)
 	}
 }
 
-// assignRings sets group.rings where it is missing, or on all groups if rebuild is set. A ring orders the candidates of
-// one score by the hashes of their names, and determines an owner's backups.
-//
-// A ring of 1,000 nodes for each of 10,000 groups would be too expensive, so groups share rings. Package announce
-// reuses one Candidates slice for many groups, and the address of its first element identifies that slice. Groups with
-// equal but separate slices merely get separate rings.
-func (p *groupPlan) assignRings(rebuild bool) {
-	shared := map[*announce.Candidate][]ring.Ring{} // by the first element of the slice
+// rebuildRings gives all groups new rings, after the nodes have changed.
+func (p *groupPlan) rebuildRings() {
+	p.rings = ringIndex{}
 	for _, g := range p.groups {
-		if rebuild {
-			g.rings = nil
-		}
-		if g.rings != nil {
-			shared[&g.Candidates[0]] = g.rings
-		}
-	}
-	for _, g := range p.groups {
-		if g.rings != nil || len(g.Candidates) == 0 {
-			continue
-		}
-		rings, known := shared[&g.Candidates[0]]
-		if !known {
-			rings = p.cluster.ringsOf(g.Candidates)
-			shared[&g.Candidates[0]] = rings
-		}
-		g.rings = rings
+		g.rings = nil
+		p.rings.add(g, p.cluster)
 	}
 }

@@ -27,6 +27,8 @@ type ranker struct {
 
 	// scopes are shared by the groups that the same nodes can own.
 	scopes map[scopeKey]*scope
+	// planVersion counts the plans. Each one starts without scopes.
+	planVersion uint64
 }
 
 // rank describes how well a node suits a group (section 6.3). Ranks are compared field by field, in order. An owner

@@ -44,11 +44,13 @@ func (e *elector) reconcile(g *group) {
 
 	answersChanged := !slices.Equal(before.answers, g.answers)
 	if answersChanged {
-		e.responder.stale = true
+		e.plan.outdatedIPs = append(e.plan.outdatedIPs, g.Addresses...)
 	}
+	e.plan.census.update(g)
+	firstOnInterface := e.local.noteVIPs(g, e.cluster)
 	proxyingChanged := answersChanged && g.monitor.owner != ""
 	dutyChanged := before.state.hasDuty() != g.state.hasDuty() || before.monitor.owner != g.monitor.owner
-	if proxyingChanged || dutyChanged {
+	if proxyingChanged || dutyChanged || firstOnInterface {
 		e.scheduler.reselectPeers = true
 	}
 	e.connectionHandoff.updateAssignment(g)
@@ -140,7 +142,7 @@ func (e *elector) reconcileDueGroups() {
 		if g == nil {
 			return
 		}
-		if inPlan := e.plan.byVIP[g.Key] == g; inPlan {
+		if e.plan.has(g) {
 			e.reconcile(g)
 		}
 	}

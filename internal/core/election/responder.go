@@ -28,10 +28,11 @@ type responderLink struct {
 	claims    *claimWriter
 	gate      *gate
 
-	// stale means that the responder needs a new l2.Desired.
+	// stale means that the responder needs a new l2.Desired, even if the VIPs are the same.
 	stale bool
-	// settings is the last l2.Desired without its VIPs.
+	// settings is the last l2.Desired without its VIPs, which are in vips.
 	settings l2.Desired
+	vips     l2.VIPs
 
 	// peerMACs maps MAC addresses to the other nodes. topologyVersion is the cluster.topologyVersion at its last
 	// rebuild.
@@ -47,23 +48,47 @@ type responderLink struct {
 
 // emit puts the VIPs that this node answers for into Ready, if anything has changed for the responder.
 func (r *responderLink) emit(ready *Ready) {
-	if !r.stale {
+	vips := r.updatedVIPs()
+	r.probing = r.plan.census.probed.Len() > 0
+	if !r.stale && vips == r.vips {
 		return
 	}
-	count := 0
-	for _, g := range r.plan.groups {
-		count += len(g.answers)
-	}
+	r.stale = false
+	r.vips = vips
 	desired := r.settings
 	desired.Gateways = r.local.gateways()
-	// Allocate once. With thousands of VIPs, repeated growth would make garbage collection dominate the step.
-	desired.VIPs = slices.Grow(desired.VIPs, count)
-	for _, g := range r.plan.groups {
-		desired.VIPs = append(desired.VIPs, g.answers...)
-	}
-	r.probing = slices.ContainsFunc(desired.VIPs, isProbed)
-	r.stale = false
+	desired.VIPs = vips
 	ready.Responder = &desired
+}
+
+// updatedVIPs returns r.vips with the current answers for the outdated IPs of the plan, and empties that list.
+func (r *responderLink) updatedVIPs() l2.VIPs {
+	changes := map[netip.Addr]*[]l2.VIP{}
+	for _, ip := range r.plan.outdatedIPs {
+		answers := r.currentAnswers(ip)
+		switch {
+		case slices.Equal(answers, l2.Listed(r.vips.Get(ip))):
+		case len(answers) == 0:
+			changes[ip] = nil
+		default:
+			changes[ip] = new(answers)
+		}
+	}
+	r.plan.outdatedIPs = nil
+	return r.vips.WithAll(changes)
+}
+
+// currentAnswers returns what this node answers for an IP. Callers must not change the result.
+func (r *responderLink) currentAnswers(ip netip.Addr) []l2.VIP {
+	g := r.plan.byVIP[ip]
+	if g == nil {
+		return nil
+	}
+	forOtherIP := func(a l2.VIP) bool { return a.IP != ip }
+	if !slices.ContainsFunc(g.answers, forOtherIP) {
+		return g.answers
+	}
+	return slices.DeleteFunc(slices.Clone(g.answers), forOtherIP)
 }
 
 // updateSettings updates what the responder must know besides the VIPs. A node that is off the cluster network cannot
@@ -144,9 +169,9 @@ func (r *responderLink) awaitProbeResults(g *group) (postponed bool) {
 }
 
 // SetResponderState handles the results of the responder's VIP probes (section 6.9).
-func (m *Machine) SetResponderState(s l2.State) { m.responder.setState(s) }
+func (m *Machine) SetResponderState(s l2.Status) { m.responder.setState(s) }
 
-func (r *responderLink) setState(s l2.State) {
+func (r *responderLink) setState(s l2.Status) {
 	r.lastRead = r.now
 	r.readNow = false
 	for _, conflict := range s.Conflicts {
@@ -154,9 +179,11 @@ func (r *responderLink) setState(s l2.State) {
 		r.onVIPReply(conflict.Address, conflict.MAC, conflict.LastSeen)
 		r.onProbeAnswered(conflict)
 	}
-	for _, vip := range s.Addresses {
-		if len(vip.Interfaces) > 0 && !vip.Contested {
-			r.onAnnounced(vip)
+	for g := range r.plan.census.probed.Values() {
+		for _, ip := range g.Addresses {
+			if vip := s.VIPs.Get(ip); vip != nil && len(vip.Interfaces) > 0 && !vip.Contested {
+				r.onAnnounced(g, ip)
+			}
 		}
 	}
 }
@@ -179,6 +206,7 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 	// The rival is the node that this one last took the group from, or defended it against.
 	if node == g.conflicts.rival {
 		g.conflicts.rivalAnsweredAt = r.now
+		r.plan.census.update(g)
 	}
 	r.cede(g, node)
 }
@@ -206,12 +234,8 @@ func (r *responderLink) cede(g *group, to model.NodeName) {
 }
 
 // onAnnounced records in the claim that the responder has announced a VIP, so that the next owner need not probe it.
-func (r *responderLink) onAnnounced(vip l2.VIPState) {
-	g := r.plan.byVIP[vip.IP]
-	if g == nil {
-		return
-	}
-	c := r.table.Claim(vip.IP)
+func (r *responderLink) onAnnounced(g *group, vip netip.Addr) {
+	c := r.table.Claim(vip)
 	if c.Owner != r.cfg.Self {
 		if g.isServing() {
 			// Another node's claim has arrived in the meantime. Let resolveConflict know that clients may already be
@@ -225,6 +249,7 @@ func (r *responderLink) onAnnounced(vip l2.VIPState) {
 	}
 	// The last probes got no reply, so no other load balancer answers for the VIP (see incumbent.go).
 	g.incumbency.replies = nodeReplies{}
+	r.plan.census.update(g)
 	r.claims.markAnnounced(c)
 	if key := r.table.Claim(g.Key); !g.Has(g.Key) && key.Owner == r.cfg.Self {
 		// view.claim reads the claim of the key, the IP that identifies the group, so mark it even though the responder

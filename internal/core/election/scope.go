@@ -47,17 +47,17 @@ type groupScope struct {
 	outOfScope bool
 	// owner is the position of that owner.
 	owner ring.Position
-	// shared is the group's scope, or nil. It is valid while cluster.topologyVersion equals topologyVersion.
+	// shared is the group's scope, or nil. It is valid while cluster.topologyVersion and ranker.planVersion have these
+	// values.
 	shared          *scope
 	topologyVersion uint64
+	planVersion     uint64
 }
 
 // resetScopes drops all scopes, after a change of the plan.
-func (rk *ranker) resetScopes(groups []*group) {
+func (rk *ranker) resetScopes() {
 	rk.scopes = map[scopeKey]*scope{}
-	for _, g := range groups {
-		g.scope.shared = nil
-	}
+	rk.planVersion++
 }
 
 // updateScope caches the ring position of a group's owner, and reports whether this node can ignore the group. It
@@ -92,7 +92,8 @@ func (rk *ranker) ownerOutOfScope(g *group) bool {
 
 // scopeOf returns the scope of a group, or nil if it has so few candidates that every owner is in scope.
 func (rk *ranker) scopeOf(g *group) *scope {
-	if g.scope.shared != nil && g.scope.topologyVersion == rk.cluster.topologyVersion {
+	current := g.scope.topologyVersion == rk.cluster.topologyVersion && g.scope.planVersion == rk.planVersion
+	if g.scope.shared != nil && current {
 		return g.scope.shared
 	}
 	if len(g.Candidates) <= 2*maxBackups || len(g.rings) == 0 {
@@ -104,6 +105,7 @@ func (rk *ranker) scopeOf(g *group) *scope {
 	}
 	g.scope.shared = rk.scopes[key]
 	g.scope.topologyVersion = rk.cluster.topologyVersion
+	g.scope.planVersion = rk.planVersion
 	return g.scope.shared
 }
 

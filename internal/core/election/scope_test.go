@@ -30,7 +30,7 @@ func newMachineWithPeers(rng *rand.Rand) (*Machine, Plan) {
 	for subnet := range byte(3) {
 		ip := netip.AddrFrom4([4]byte{10, 0, subnet, 200})
 		g := announce.Group{Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1}, Candidates: candidates}
-		p.Groups = append(p.Groups, g)
+		p.Groups = p.Groups.With(g.Key, &g)
 	}
 	m := New(Config{Self: p.Nodes[rng.IntN(len(p.Nodes))]})
 	delete(p.Speakers, m.cfg.Self)
@@ -108,7 +108,7 @@ func TestRingsAreShared(t *testing.T) {
 	t.Parallel()
 	m, p := newMachineWithPeers(rand.New(rand.NewPCG(1, 1)))
 	fewer := p
-	fewer.Groups = p.Groups[1:]
+	fewer.Groups = p.Groups.With(m.plan.groups[0].Key, nil)
 	m.SetPlan(fewer)
 	m.SetPlan(p)
 	if &m.plan.groups[0].rings[0] != &m.plan.groups[1].rings[0] {

@@ -33,7 +33,7 @@ func (r *statusReporter) update(ready *Ready) {
 	status := Status{
 		Synced:        r.sync.state != joining,
 		Unreachable:   old.status.Unreachable,
-		ProxyingFor:   r.withoutLatePeers(r.proxiedOwners()),
+		ProxyingFor:   r.withoutLatePeers(r.plan.census.proxied.nodes()),
 		ARPOnly:       r.arpOnlyOwners(),
 		Hung:          r.peers.HungPeers(),
 		ChecksBlocked: r.peers.BlockedPeers(),
@@ -66,21 +66,10 @@ func (r *statusReporter) update(ready *Ready) {
 	}
 }
 
-// proxiedOwners returns the owners whose speakers are down, and with whose MAC addresses this node answers, sorted.
-func (r *statusReporter) proxiedOwners() (owners []model.NodeName) {
-	for _, g := range r.plan.groups {
-		if g.monitor.owner != "" && len(g.answers) > 0 {
-			owners = append(owners, g.monitor.owner)
-		}
-	}
-	slices.Sort(owners)
-	return slices.Compact(owners)
-}
-
 // arpOnlyOwners returns the owners that have stopped a takeover by answering its VIP probe, and have shown no other
 // sign of life lately, sorted. Such a sign is a heartbeat, or a check that finds the node serving clients (LastServed).
 func (r *statusReporter) arpOnlyOwners() (owners []model.NodeName) {
-	for _, g := range r.plan.groups {
+	for g := range r.plan.census.disputed.Values() {
 		owner := g.conflicts.rival
 		answeredAt := g.conflicts.rivalAnsweredAt
 		// While the owner stays unreachable, this node retries the takeover every few seconds. Keep reporting the owner

@@ -28,6 +28,8 @@ const terminatingPenalty = 1 << 24
 //
 // The zero value is ready to use. It is not safe for concurrent use.
 type TerminatingEndpoints struct {
+	// last is the argument of the last Apply, and affected has those of its groups that have terminating endpoints.
+	last, affected Groups
 	// held are the groups of the last Apply that still have KeepsTerminating.
 	held []*announce.Group
 	// failed has the ports that have failed a probe, for as long as a group lists them.
@@ -35,25 +37,30 @@ type TerminatingEndpoints struct {
 }
 
 // Apply returns the groups with their Terminating nodes added as candidates. It does not modify its argument.
-func (t *TerminatingEndpoints) Apply(groups []announce.Group) []announce.Group {
+func (t *TerminatingEndpoints) Apply(groups Groups) Groups {
+	for c := range groups.Since(t.last) {
+		g := c.After
+		if g != nil && len(g.Terminating) == 0 && !g.KeepsTerminating {
+			g = nil
+		}
+		t.affected = t.affected.With(c.Key, g)
+	}
+	t.last = groups
+
 	failedEarlier := t.failed
 	t.failed = map[netip.AddrPort]bool{}
 	t.held = nil
-	isAffected := func(g announce.Group) bool { return len(g.Terminating) > 0 || g.KeepsTerminating }
-	if !slices.ContainsFunc(groups, isAffected) {
-		return groups
-	}
-	adjusted := slices.Clone(groups)
-	for i := range adjusted {
-		g := &adjusted[i]
+	for key, original := range t.affected.All() {
+		g := new(*original)
 		t.checkPorts(g, failedEarlier)
 		for _, c := range g.Terminating {
 			c.Score -= terminatingPenalty
 			g.Candidates = append(slices.Clone(g.Candidates), c)
 			slices.SortFunc(g.Candidates, func(a, b announce.Candidate) int { return cmp.Compare(a.Node, b.Node) })
 		}
+		groups = groups.With(key, g)
 	}
-	return adjusted
+	return groups
 }
 
 // checkPorts clears a group's KeepsTerminating if any of its ports has failed. Otherwise it adds the group to t.held.

@@ -51,8 +51,8 @@ func TestTerminatingEndpoints(t *testing.T) {
 	t.Parallel()
 	var m election.TerminatingEndpoints
 	plan := []announce.Group{local("n2", "n1")}
-	out := m.Apply(plan)
-	if got, want := format(out[0].Candidates), "n2|n1"; got != want {
+	out := m.Apply(election.GroupsOf(plan...))
+	if got, want := format(out.Get(vip).Candidates), "n2|n1"; got != want {
 		t.Errorf("candidates = %s, want %s", got, want)
 	}
 	if diff := cmp.Diff(nodes("n2"), plan[0].Candidates); diff != "" {
@@ -69,8 +69,8 @@ func TestTerminatingPorts(t *testing.T) {
 	plan[0].TerminatingPorts = ports
 	expect := func(what string, state election.State, kept bool, probed []netip.AddrPort) {
 		t.Helper()
-		out := m.Apply(plan)
-		if got := out[0].KeepsTerminating; got != kept {
+		out := m.Apply(election.GroupsOf(plan...))
+		if got := out.Get(vip).KeepsTerminating; got != kept {
 			t.Errorf("%s: KeepsTerminating is %t, want %t", what, got, kept)
 		}
 		if got := m.PortsToProbe(func(netip.Addr) election.State { return state }); !slices.Equal(got, probed) {
@@ -82,6 +82,6 @@ func TestTerminatingPorts(t *testing.T) {
 	m.ProbeFailed(ports[1])
 	expect("after a failure", election.Owner, false, nil)
 	expect("with the next plan", election.Owner, false, nil)
-	m.Apply([]announce.Group{local("n1 n2", "")})
+	m.Apply(election.GroupsOf(local("n1 n2", "")))
 	expect("another Pod with the same IP", election.Owner, true, ports)
 }

@@ -220,7 +220,7 @@ func TestCounts(t *testing.T) {
 	if got := f.monitor.Counts(); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	f.monitor.SetDirectory(directory{})
+	f.monitor.SetDirectory(directory{}, f.service.Key)
 	if got := f.monitor.Counts(); got != nil {
 		t.Errorf("a deleted Service has %+v", got)
 	}

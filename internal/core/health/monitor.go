@@ -82,11 +82,15 @@ func NewMonitor() *Monitor {
 	}
 }
 
-// SetDirectory sets the current Services, and forgets the counts of those that no longer exist.
-func (m *Monitor) SetDirectory(directory Directory) {
+// SetDirectory sets the current Services. It forgets the counts of those that were deleted since the last call.
+func (m *Monitor) SetDirectory(directory Directory, deleted ...model.ServiceKey) {
 	m.directory = directory
-	maps.DeleteFunc(m.counts, func(service model.ServiceKey, _ *Counts) bool { return !directory.HasService(service) })
-	maps.DeleteFunc(m.attempts, func(_ attemptID, a attempt) bool { return !directory.HasService(a.service) })
+	for _, service := range deleted {
+		delete(m.counts, service)
+	}
+	if len(deleted) > 0 {
+		maps.DeleteFunc(m.attempts, func(_ attemptID, a attempt) bool { return !directory.HasService(a.service) })
+	}
 }
 
 // Step takes the traffic since the last call, and reports whether the result of Unanswered has changed. Call it

@@ -88,22 +88,18 @@ func (m *Machine) budgetFor(ip netip.Addr) *budget {
 	return &m.ndp
 }
 
-// countVIPs updates the VIP counts in the budgets. There may be thousands of VIPs, so it does this at most once per
+// countNewVIPs updates newVIPs in the budgets. There may be thousands of them, so it does this at most once per
 // budgetRetry.
-func (m *Machine) countVIPs(now time.Time) {
+func (m *Machine) countNewVIPs(now time.Time) {
 	if now.Sub(m.countedAt) < budgetRetry {
 		return
 	}
 	m.countedAt = now
-	for _, b := range []*budget{&m.arp, &m.ndp} {
-		b.vips = 0
-		b.newVIPs = 0
-	}
-	for _, t := range m.order {
-		b := m.budgetFor(t.IP)
-		b.vips++
+	m.arp.newVIPs = 0
+	m.ndp.newVIPs = 0
+	for t := range m.activeTargets {
 		if !t.isProxy() && m.priority(t) != refreshPriority {
-			b.newVIPs++
+			m.budgetFor(t.IP).newVIPs++
 		}
 	}
 }

@@ -141,6 +141,7 @@ func (m *Machine) recordClaim(now time.Time, t *target, mac MAC, fromPeer bool) 
 	c := &t.rival
 	if !c.exists() {
 		*c = rivalClaim{mac: mac, firstSeen: now, nextCheck: now.Add(m.cfg.Recheck)}
+		m.activate(t)
 		m.revision++
 		if m.cfg.Recheck > 0 {
 			m.wakeBy(c.nextCheck)
@@ -181,6 +182,7 @@ func (m *Machine) defend(now time.Time, t *target) {
 	t.defending = true
 	t.replyDue = false
 	t.due = now
+	m.activate(t)
 	m.wakeBy(t.due)
 }
 

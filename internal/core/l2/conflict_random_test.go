@@ -36,7 +36,7 @@ type history struct {
 	m       *Machine
 	now     time.Time
 	cfg     Config
-	desired Desired
+	desired draft
 	holders map[netip.Addr]*holder
 	free    map[netip.Addr]time.Time // since when nobody has it and the interface is as it is
 }
@@ -58,7 +58,7 @@ func newHistory(t *testing.T, seed uint64, rng *rand.Rand) *history {
 		h.holders[ip] = &holder{has: rng.IntN(2) == 0, until: start}
 		h.free[ip] = start
 	}
-	h.m.Set(start, h.desired)
+	h.m.set(start, h.desired)
 	return h
 }
 
@@ -106,8 +106,8 @@ func (h *history) change() {
 		w.VIPs = append(append([]VIP(nil), w.VIPs[:gone]...), w.VIPs[gone+1:]...)
 		h.free[h.desired.VIPs[gone].IP] = h.now
 	}
-	h.m.Set(h.now, w)
-	h.m.Set(h.now, h.desired)
+	h.m.set(h.now, w)
+	h.m.set(h.now, h.desired)
 }
 
 // sent lets the other host reply to a packet, if it has the IP.

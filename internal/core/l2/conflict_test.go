@@ -165,7 +165,7 @@ func TestConflictEnds(t *testing.T) {
 
 	m = owning(Config{Recheck: s})
 	m.Step(start, claim())
-	m.Set(start, desired(on(ip6, eth0)))
+	m.set(start, desired(on(ip6, eth0)))
 	if got := m.State().Conflicts; len(got) != 0 {
 		t.Errorf("conflicts of an address that went: %+v", got)
 	}
@@ -179,7 +179,7 @@ func TestDefence(t *testing.T) {
 	cfg := Config{Defend: 10 * s, Check: time.Hour, Repeats: []time.Duration{0, 20 * s}}
 	m := New(cfg)
 	w := desired(on(ip4, eth0), on(ip6, eth0))
-	m.Set(start, w)
+	m.set(start, w)
 	sent(m, start)
 	advertised := with(solicitation(ip6), func(p *Packet) {
 		p.SenderMAC = otherMAC
@@ -207,7 +207,7 @@ func TestDefence(t *testing.T) {
 		t.Errorf("the next repeat (-want +got):\n%s", diff)
 	}
 	w.PeerMACs = []MAC{otherMAC}
-	m.Set(start.Add(30*s), w)
+	m.set(start.Add(30*s), w)
 	m.Step(start.Add(30*s), claim())
 	if got := sent(m, start.Add(30*s)); got != nil {
 		t.Errorf("defended against a peer: %v", got)

@@ -31,6 +31,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/heraldlb/herald/internal/core/table"
 )
 
 // MAC is an Ethernet address. The zero value means "none".
@@ -103,10 +105,29 @@ type VIP struct {
 	OnShims bool
 }
 
+// VIPs lists, for each IP, the interfaces on which the node answers for it. No list is empty or has duplicates.
+type VIPs = table.Map[netip.Addr, *[]VIP]
+
+// VIPsOf returns a table with the given VIPs.
+func VIPsOf(vips ...VIP) VIPs {
+	byIP := map[netip.Addr]*[]VIP{}
+	for _, vip := range vips {
+		byIP[vip.IP] = new(append(Listed(byIP[vip.IP]), vip))
+	}
+	return table.Of(byIP)
+}
+
+// Listed returns the list in an entry of VIPs. It is empty if there is no entry.
+func Listed(entry *[]VIP) []VIP {
+	if entry == nil {
+		return nil
+	}
+	return *entry
+}
+
 // Desired is the whole desired state of a Machine.
 type Desired struct {
-	// VIPs has no duplicates, and entries with the same IP are adjacent. State keeps this order.
-	VIPs []VIP
+	VIPs VIPs
 	// LocalMACs are the MACs of all interfaces of this node, including those without a VIP. Two interfaces on one L2
 	// segment receive each other's packets, which is not a conflict.
 	LocalMACs []MAC
@@ -128,10 +149,21 @@ type Desired struct {
 	IgnorePeerProbes bool
 }
 
+// AllVIPs yields each VIP on each of its interfaces, sorted by IP.
+func (d *Desired) AllVIPs(yield func(VIP) bool) {
+	for entry := range d.VIPs.Values() {
+		for _, vip := range *entry {
+			if !yield(vip) {
+				return
+			}
+		}
+	}
+}
+
 // State is the observed state of a Machine.
 type State struct {
-	Addresses []VIPState // in the order of Desired.VIPs, without those that the node only proxies
-	Conflicts []Conflict // in the order of Desired.VIPs
+	Addresses []VIPState // sorted by IP, without those that the node only proxies
+	Conflicts []Conflict // sorted by VIP
 }
 
 // VIPState is the observed state of one VIP, summed over its interfaces.

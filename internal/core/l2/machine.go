@@ -3,6 +3,7 @@
 package l2
 
 import (
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -18,13 +19,12 @@ type Machine struct {
 	peerMACs         []MAC // from the last Set
 	ignorePeerProbes bool  // from the last Set
 
+	vips       VIPs // from the last Set
 	targets    map[targetKey]*target
-	order      []*target // the targets, in the order of Desired.VIPs
-	interfaces []int     // indices of the targets' interfaces
-	cursor     int       // index in order at which Tick continues
-	setCount   uint64    // number of calls of Set
+	interfaces map[int]int // the number of targets on each interface, by its index
 
 	statuses table.Map[netip.Addr, *VIPStatus] // from the last Status
+	outdated map[netip.Addr]bool               // the IPs whose status may have changed since then
 
 	routers map[int]*router // by the index of the interface
 
@@ -34,8 +34,9 @@ type Machine struct {
 	probeBatchAt   time.Time // when the newest batch of VIPs starts probing
 	probeBatchSize int       // number of VIPs in that batch
 
-	arp, ndp  budget
-	countedAt time.Time // when countVIPs last counted
+	arp, ndp           budget
+	arpQueue, ndpQueue queue
+	countedAt          time.Time // when countNewVIPs last counted
 
 	next     time.Time // no later than the next time that something is due; zero if nothing is
 	revision uint64    // see Revision
@@ -58,7 +59,8 @@ type target struct {
 	schedule
 
 	state        targetState
-	lastSet      uint64     // Machine.setCount of the last Set that contained the target
+	isActive     bool       // the target is in queue.active
+	removed      bool       // the target is no longer in Machine.targets
 	failedProbes int        // how many times in a row probing has found another host
 	rival        rivalClaim // another host's claim on the VIP, if any
 	defendedAt   time.Time  // when the VIP was last announced because of such a claim
@@ -82,46 +84,65 @@ type targetKey struct {
 
 // New returns a Machine without VIPs.
 func New(cfg Config) *Machine {
-	return &Machine{cfg: cfg, targets: map[targetKey]*target{}}
+	return &Machine{cfg: cfg, targets: map[targetKey]*target{}, interfaces: map[int]int{}}
 }
 
 // Set takes the whole desired state. It starts to announce or probe VIPs that are new on an interface, or whose
 // interface has a new MAC. When it returns, the Machine no longer answers for VIPs that are not desired. Set is
-// idempotent, and keeps no reference to desired. It reports whether a VIP was added, replaced or removed on an
-// interface.
+// idempotent, and visits only the entries of desired.VIPs that have changed. It reports whether a VIP was added,
+// replaced or removed on an interface.
 func (m *Machine) Set(now time.Time, desired Desired) (changed bool) {
 	m.localMACs = append(m.localMACs[:0], desired.LocalMACs...)
 	m.peerMACs = append(m.peerMACs[:0], desired.PeerMACs...)
 	m.ignorePeerProbes = desired.IgnorePeerProbes
 	m.shims = append(m.shims[:0], desired.Shims...)
 	m.setRouters(desired.Gateways)
-	m.setCount++
-	m.order = m.order[:0]
-	m.interfaces = m.interfaces[:0]
-	for _, vip := range desired.VIPs {
+	for c := range desired.VIPs.Since(m.vips) {
+		if m.setIP(now, Listed(c.Before), Listed(c.After)) {
+			changed = true
+		}
+		m.outdateStatus(c.Key)
+	}
+	m.vips = desired.VIPs
+	if changed {
+		m.pruneActive(&m.arpQueue)
+		m.pruneActive(&m.ndpQueue)
+	}
+	return changed
+}
+
+// setIP updates the targets of one IP. It reports whether any was added, replaced or removed.
+func (m *Machine) setIP(now time.Time, before, after []VIP) (changed bool) {
+	for _, vip := range after {
 		if m.setVIP(now, vip) {
 			changed = true
 		}
 	}
-	if len(m.targets) == len(m.order) {
-		return changed
+	for _, old := range before {
+		stays := slices.ContainsFunc(after, func(vip VIP) bool { return vip.Interface.Index == old.Interface.Index })
+		if !stays {
+			m.removeTarget(m.target(old.IP, old.Interface.Index))
+			changed = true
+		}
 	}
-	maps.DeleteFunc(m.targets, func(_ targetKey, t *target) bool { return t.lastSet != m.setCount })
-	return true
+	return changed
 }
 
-// setVIP creates or updates the target for a VIP, and appends it to m.order. It reports whether the target is new.
+// setVIP creates or updates the target for a VIP. It reports whether the target is new.
 func (m *Machine) setVIP(now time.Time, vip VIP) (created bool) {
 	if m.cfg.Probe == 0 && vip.PreviouslyAnnounced {
 		vip.Probe = min(vip.Probe, ProbeNodes)
 	}
-	key := targetKey{ip: vip.IP, index: vip.Interface.Index}
-	t := m.targets[key]
-	created = t == nil || t.mustBeReplaced(vip)
+	t := m.target(vip.IP, vip.Interface.Index)
+	if t != nil && t.mustBeReplaced(vip) {
+		m.removeTarget(t)
+		t = nil
+	}
+	created = t == nil
 	switch {
 	case created:
 		t = m.newTarget(now, vip)
-		m.targets[key] = t
+		m.addTarget(t)
 	case t.Generation != vip.Generation, t.AnswerOnly && !vip.AnswerOnly:
 		m.restart(now, t)
 	}
@@ -131,13 +152,28 @@ func (m *Machine) setVIP(now time.Time, vip VIP) (created bool) {
 	}
 	t.takenOver = t.takenOver && vip.AnswerOnly
 	t.VIP = vip
-	t.lastSet = m.setCount
-	m.order = append(m.order, t)
-	if !slices.Contains(m.interfaces, key.index) {
-		m.interfaces = append(m.interfaces, key.index)
-	}
 	return created
 }
+
+func (m *Machine) addTarget(t *target) {
+	m.targets[targetKey{ip: t.IP, index: t.Interface.Index}] = t
+	m.interfaces[t.Interface.Index]++
+	m.budgetFor(t.IP).vips++
+	m.activate(t)
+}
+
+func (m *Machine) removeTarget(t *target) {
+	t.removed = true
+	delete(m.targets, targetKey{ip: t.IP, index: t.Interface.Index})
+	m.interfaces[t.Interface.Index]--
+	if m.interfaces[t.Interface.Index] == 0 {
+		delete(m.interfaces, t.Interface.Index)
+	}
+	m.budgetFor(t.IP).vips--
+}
+
+// Interfaces returns the indices of the interfaces that have a VIP, sorted.
+func (m *Machine) Interfaces() []int { return slices.Sorted(maps.Keys(m.interfaces)) }
 
 // mustBeReplaced reports whether the desired VIP differs so much that the target has to start from scratch.
 func (t *target) mustBeReplaced(vip VIP) bool {
@@ -163,6 +199,17 @@ func (t *target) isProxy() bool { return !t.ProxyFor.isZero() }
 // target returns the target for an IP on the interface with this index, or nil.
 func (m *Machine) target(ip netip.Addr, index int) *target {
 	return m.targets[targetKey{ip: ip, index: index}]
+}
+
+// targetsOf yields the targets of an IP on all its interfaces.
+func (m *Machine) targetsOf(ip netip.Addr) iter.Seq[*target] {
+	return func(yield func(*target) bool) {
+		for _, vip := range Listed(m.vips.Get(ip)) {
+			if !yield(m.target(ip, vip.Interface.Index)) {
+				return
+			}
+		}
+	}
 }
 
 // newTarget returns a target in its initial state: proxying, probing or announcing.
@@ -192,37 +239,6 @@ func (m *Machine) restart(now time.Time, t *target) {
 		m.startProbing(now, t)
 	case contested, proxying, proxyEnded:
 	}
-}
-
-// State returns the observed state of all VIPs, and the confirmed conflicts.
-func (m *Machine) State() State {
-	s := State{Addresses: make([]VIPState, 0, len(m.order)), Conflicts: []Conflict{}}
-	var vip *VIPState
-	for _, t := range m.order {
-		if t.isProxy() {
-			continue
-		}
-		if vip == nil || vip.IP != t.IP {
-			s.Addresses = append(s.Addresses, VIPState{IP: t.IP})
-			vip = &s.Addresses[len(s.Addresses)-1]
-		}
-		if t.state == announcing {
-			vip.Interfaces = append(vip.Interfaces, t.Interface.Name)
-		}
-		vip.Contested = vip.Contested || t.failedProbes > 0
-		vip.RequestsReceived += t.requests
-		vip.ResponsesSent += t.responses
-		vip.GratuitousSent += t.gratuitous
-		if t.rival.confirmed {
-			s.Conflicts = append(s.Conflicts, Conflict{
-				Address:   t.IP,
-				Interface: t.Interface.Name,
-				MAC:       t.rival.mac,
-				LastSeen:  t.rival.lastSeen,
-			})
-		}
-	}
-	return s
 }
 
 // Revision returns a counter that changes when another host's claim appears, becomes a conflict, or expires, and when

@@ -32,14 +32,25 @@ var (
 
 func on(ip netip.Addr, l Interface) VIP { return VIP{IP: ip, Interface: l} }
 
-func desired(addresses ...VIP) Desired {
-	return Desired{LocalMACs: []MAC{ourMAC, secondMAC}, VIPs: addresses}
+// draft is a Desired whose VIPs a test can edit.
+type draft struct {
+	Desired
+	VIPs []VIP
+}
+
+func (m *Machine) set(now time.Time, d draft) bool {
+	d.Desired.VIPs = VIPsOf(d.VIPs...)
+	return m.Set(now, d.Desired)
+}
+
+func desired(addresses ...VIP) draft {
+	return draft{Desired: Desired{LocalMACs: []MAC{ourMAC, secondMAC}}, VIPs: addresses}
 }
 
 // owning returns a state machine that announces ip4 and ip6 on eth0 only, with eth1 present.
 func owning(cfg Config) *Machine {
 	m := New(cfg)
-	m.Set(start, desired(on(ip4, eth0), on(ip6, eth0)))
+	m.set(start, desired(on(ip4, eth0), on(ip6, eth0)))
 	return m
 }
 
@@ -151,7 +162,7 @@ func TestSetAgainstModel(t *testing.T) {
 		w := randomDesired(rng)
 		now = now.Add(time.Duration(rng.IntN(3000)) * time.Millisecond)
 		before := reaches(m)
-		if changed := m.Set(now, w); changed == maps.Equal(before, reaches(m)) {
+		if changed := m.set(now, w); changed == maps.Equal(before, reaches(m)) {
 			t.Fatalf("%s: Set reported changed = %v", where, changed)
 		}
 		checkReplies(t, where, m, now, w)
@@ -161,7 +172,7 @@ func TestSetAgainstModel(t *testing.T) {
 			}
 		}
 		if next := m.Next(); !next.IsZero() {
-			m.Set(now, w)
+			m.set(now, w)
 			if m.Next() != next {
 				t.Fatalf("%s: the same Set again moved the schedule", where)
 			}
@@ -170,7 +181,7 @@ func TestSetAgainstModel(t *testing.T) {
 }
 
 // randomDesired places each of six VIPs on some of up to three interfaces, whose indices are from 1 to 6.
-func randomDesired(rng *rand.Rand) Desired {
+func randomDesired(rng *rand.Rand) draft {
 	var interfaces []Interface
 	for _, index := range rng.Perm(6)[:rng.IntN(4)] {
 		interfaces = append(interfaces, Interface{
@@ -179,7 +190,7 @@ func randomDesired(rng *rand.Rand) Desired {
 			MAC:   MAC{2, byte(rng.IntN(2)), 0, 0, 0, byte(rng.IntN(2))},
 		})
 	}
-	var w Desired
+	var w draft
 	for i := range 6 {
 		ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
 		for _, iface := range interfaces {
@@ -192,7 +203,7 @@ func randomDesired(rng *rand.Rand) Desired {
 }
 
 // checkReplies requests each VIP of randomDesired on each interface, and compares the replies with the model.
-func checkReplies(t *testing.T, where string, m *Machine, now time.Time, w Desired) {
+func checkReplies(t *testing.T, where string, m *Machine, now time.Time, w draft) {
 	t.Helper()
 	for i := range 6 {
 		for index := 1; index <= 6; index++ {
@@ -222,7 +233,7 @@ func reaches(m *Machine) map[targetKey]Interface {
 // claimed is the address a sent packet is about.
 func (p Packet) claimed() netip.Addr { return p.TargetIP }
 
-func model(w Desired, ip netip.Addr, index int) MAC {
+func model(w draft, ip netip.Addr, index int) MAC {
 	for _, a := range w.VIPs {
 		if a.IP == ip && a.Interface.Index == index {
 			return a.Interface.MAC
@@ -234,20 +245,20 @@ func model(w Desired, ip netip.Addr, index int) MAC {
 func TestState(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	m.Set(start, desired(on(ip6, eth0), on(ip6, eth1), on(ip4, eth1)))
+	m.set(start, desired(on(ip6, eth0), on(ip6, eth1), on(ip4, eth1)))
 	m.Step(start, solicitation(ip6))
 	m.Step(start, with(solicitation(ip6), func(p *Packet) { p.Interface = eth1.Index }))
 	want := State{
 		Addresses: []VIPState{
-			{IP: ip6, Interfaces: []string{"eth0", "eth1"}, RequestsReceived: 2, ResponsesSent: 2},
 			{IP: ip4, Interfaces: []string{"eth1"}},
+			{IP: ip6, Interfaces: []string{"eth0", "eth1"}, RequestsReceived: 2, ResponsesSent: 2},
 		},
 		Conflicts: []Conflict{},
 	}
 	if diff := cmp.Diff(want, m.State(), cmpAddr()); diff != "" {
 		t.Errorf("state (-want +got):\n%s", diff)
 	}
-	m.Set(start, desired())
+	m.set(start, desired())
 	if diff := cmp.Diff(State{Addresses: []VIPState{}, Conflicts: []Conflict{}}, m.State()); diff != "" {
 		t.Errorf("state without addresses (-want +got):\n%s", diff)
 	}
@@ -258,10 +269,10 @@ func TestSetCopiesItsInput(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
 	w := desired(on(ip4, eth0))
-	m.Set(start, w)
+	m.set(start, w)
 	w.LocalMACs[0] = otherMAC
 	w.VIPs[0].Interface.MAC = otherMAC
-	m.Set(start, desired(on(ip4, eth0)))
+	m.set(start, desired(on(ip4, eth0)))
 	if got, _ := m.Step(start, arpRequest(ip4)); got.SenderMAC != ourMAC {
 		t.Errorf("answer from %v", got.SenderMAC)
 	}
@@ -273,7 +284,7 @@ func TestSetCopiesItsInput(t *testing.T) {
 	}
 }
 
-func manyVIPs(n int) Desired {
+func manyVIPs(n int) draft {
 	w := desired()
 	for i := range n {
 		w.VIPs = append(w.VIPs, on(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), eth0))
@@ -286,7 +297,7 @@ func BenchmarkStep(b *testing.B) {
 	for _, n := range []int{10, 10_000} {
 		w := manyVIPs(n / 2)
 		m := New(DefaultConfig())
-		m.Set(start, w)
+		m.set(start, w)
 		for _, in := range []Packet{arpRequest(w.VIPs[0].IP), solicitation(w.VIPs[n-1].IP)} {
 			protocol := map[Kind]string{ARPRequest: "arp", Solicitation: "ndp"}[in.Kind]
 			b.Run(fmt.Sprintf("%s/addresses=%d", protocol, n), func(b *testing.B) {
@@ -304,7 +315,7 @@ func BenchmarkStep(b *testing.B) {
 func TestNoAllocationPerReply(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
 	w := manyVIPs(500)
 	m := New(DefaultConfig())
-	m.Set(start, w)
+	m.set(start, w)
 	for _, in := range []Packet{arpRequest(w.VIPs[0].IP), solicitation(w.VIPs[1].IP), arpRequest(client4)} {
 		if n := testing.AllocsPerRun(1000, func() { m.Step(start, in) }); n != 0 {
 			t.Errorf("%v allocations for %+v", n, in)
@@ -316,16 +327,16 @@ func TestNoAllocationPerReply(t *testing.T) { //nolint:paralleltest // AllocsPer
 func BenchmarkSetUnchanged10k(b *testing.B) {
 	w := manyVIPs(5000)
 	m := New(DefaultConfig())
-	m.Set(start, w)
+	m.set(start, w)
 	b.ReportAllocs()
 	for b.Loop() {
-		m.Set(start, w)
+		m.set(start, w)
 	}
 }
 
 func BenchmarkState10k(b *testing.B) {
 	m := New(DefaultConfig())
-	m.Set(start, manyVIPs(5000))
+	m.set(start, manyVIPs(5000))
 	b.ReportAllocs()
 	for b.Loop() {
 		m.State()

@@ -110,6 +110,7 @@ func (m *Machine) finishProbing(now time.Time, t *target) {
 	t.failedProbes = 0
 	m.dropClaim(t)
 	m.revision++
+	m.outdateStatus(t.IP)
 	m.startBurst(now, t)
 }
 
@@ -122,14 +123,15 @@ func (m *Machine) backOff(now time.Time, t *target) {
 	t.failedProbes++
 	due := now.Add(m.probeBackoff(t))
 	m.wakeBy(due)
-	for _, index := range m.interfaces {
-		sibling := m.target(t.IP, index)
-		if sibling == nil || sibling.state == announcing {
+	m.outdateStatus(t.IP)
+	for sibling := range m.targetsOf(t.IP) {
+		if sibling.state == announcing {
 			continue
 		}
 		sibling.state = contested
 		sibling.failedProbes = t.failedProbes
 		sibling.due = due
+		m.activate(sibling)
 	}
 }
 

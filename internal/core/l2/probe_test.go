@@ -50,11 +50,11 @@ func phaseOf(a VIPState) phase {
 // probed returns a state machine that has just been given addresses nobody had before.
 func probed(cfg Config, ips ...netip.Addr) *Machine {
 	m := New(cfg)
-	m.Set(start, probeDesired(ips...))
+	m.set(start, probeDesired(ips...))
 	return m
 }
 
-func probeDesired(ips ...netip.Addr) Desired {
+func probeDesired(ips ...netip.Addr) draft {
 	w := desired()
 	for _, ip := range ips {
 		w.VIPs = append(w.VIPs, fresh(ip))
@@ -86,8 +86,8 @@ func TestProbe(t *testing.T) {
 	}
 	before := m.Revision()
 	want = []string{
-		"300ms request 192.0.2.1 at 02:00:00:00:00:01", "300ms advertise 2001:db8::1:2:3 at 02:00:00:00:00:01",
-		"300ms reply 192.0.2.1 at 02:00:00:00:00:01",
+		"300ms request 192.0.2.1 at 02:00:00:00:00:01", "300ms reply 192.0.2.1 at 02:00:00:00:00:01",
+		"300ms advertise 2001:db8::1:2:3 at 02:00:00:00:00:01",
 	}
 	if diff := cmp.Diff(want, sent(m, start.Add(time.Hour))); diff != "" {
 		t.Errorf("sent after probing (-want +got):\n%s", diff)
@@ -190,7 +190,7 @@ func TestProbeReceives(t *testing.T) {
 			w := probeDesired(ip)
 			w.PeerMACs = []MAC{clientMAC}
 			m := New(prober())
-			m.Set(start, w)
+			m.set(start, w)
 			m.Tick(start, nil)
 			if got, ok := m.Step(start, tt.in); ok {
 				t.Errorf("answered: %+v", got)
@@ -267,7 +267,7 @@ func TestContestedByPeer(t *testing.T) {
 	w := probeDesired(ip4)
 	w.PeerMACs = []MAC{otherMAC}
 	m := New(prober())
-	m.Set(start, w)
+	m.set(start, w)
 	occupied(m, 0, 1500*ms, otherMAC)
 	if s := m.State(); phaseOf(s.Addresses[0]) != phaseContested || len(s.Conflicts) != 0 {
 		t.Errorf("state after a moment: %+v", s)
@@ -283,7 +283,7 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 	t.Parallel()
 	moved := eth0
 	moved.MAC = MAC{2, 0, 0, 0, 0, 7}
-	on := func(l Interface, probe bool) Desired {
+	on := func(l Interface, probe bool) draft {
 		return desired(VIP{IP: ip4, Interface: l, Probe: map[bool]ProbeMode{true: ProbeAll}[probe]})
 	}
 	again := on(eth0, true)
@@ -292,31 +292,31 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 	tests := []struct {
 		name    string
 		checked bool
-		sets    []Desired
+		sets    []draft
 		probing bool
 	}{
-		{"new MAC", true, []Desired{on(moved, false)}, false},
-		{"new MAC while contested", false, []Desired{on(moved, true)}, true},
-		{"down and up", true, []Desired{{}, on(eth0, false)}, false},
-		{"down and up while contested", false, []Desired{{}, on(eth0, true)}, true},
-		{"another generation", true, []Desired{again}, false},
-		{"another generation while contested", false, []Desired{again}, true},
-		{"not fresh any more", true, []Desired{on(eth0, false)}, false},
-		{"not fresh any more while contested", false, []Desired{on(eth0, false)}, false},
-		{"given back and taken again", true, []Desired{{}, on(eth0, true)}, true},
+		{"new MAC", true, []draft{on(moved, false)}, false},
+		{"new MAC while contested", false, []draft{on(moved, true)}, true},
+		{"down and up", true, []draft{{}, on(eth0, false)}, false},
+		{"down and up while contested", false, []draft{{}, on(eth0, true)}, true},
+		{"another generation", true, []draft{again}, false},
+		{"another generation while contested", false, []draft{again}, true},
+		{"not fresh any more", true, []draft{on(eth0, false)}, false},
+		{"not fresh any more while contested", false, []draft{on(eth0, false)}, false},
+		{"given back and taken again", true, []draft{{}, on(eth0, true)}, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			m := New(prober())
-			m.Set(start, on(eth0, true))
+			m.set(start, on(eth0, true))
 			if tt.checked {
 				sent(m, start.Add(9*time.Second))
 			} else {
 				occupied(m, 0, 9*time.Second, otherMAC)
 			}
 			for _, w := range tt.sets {
-				m.Set(start.Add(10*time.Second), w)
+				m.set(start.Add(10*time.Second), w)
 			}
 			if _, answered := m.Step(start, arpRequest(ip4)); answered == tt.probing {
 				t.Errorf("answered: %v", answered)
@@ -349,7 +349,7 @@ func TestProbePreviouslyAnnounced(t *testing.T) {
 	w.VIPs[0].PreviouslyAnnounced = true
 	m := New(cfg)
 	ip := w.VIPs[0].IP
-	m.Set(start, w)
+	m.set(start, w)
 	if len(m.State().Addresses[0].Interfaces) > 0 {
 		t.Fatal("answered without a probe")
 	}
@@ -374,7 +374,7 @@ func TestProbeMany(t *testing.T) {
 		w.VIPs[i].Probe = ProbeAll
 	}
 	m := New(prober())
-	m.Set(start, w)
+	m.set(start, w)
 	var last time.Time
 	recent := map[time.Duration]int{} // probes by hundredths of a second
 	for now := m.Next(); !now.IsZero(); now = m.Next() {
@@ -451,7 +451,7 @@ func newRivals(delay time.Duration) *rivals {
 	for i, mac := range []MAC{ourMAC, otherMAC} {
 		vip := VIP{IP: ip4, Interface: Interface{Name: "eth0", Index: 2, MAC: mac}, Probe: ProbeAll}
 		r.machines[i] = New(prober())
-		r.machines[i].Set(start, Desired{VIPs: []VIP{vip}, LocalMACs: []MAC{mac}})
+		r.machines[i].set(start, draft{VIPs: []VIP{vip}, Desired: Desired{LocalMACs: []MAC{mac}}})
 	}
 	return r
 }
@@ -520,12 +520,12 @@ func TestHeldVIP(t *testing.T) {
 		m := New(cfg)
 		held := probeDesired(ip6)
 		held.VIPs[0].Held = true
-		m.Set(start, held)
+		m.set(start, held)
 		sent(m, start.Add(tt.release))
 		if m.Announces(ip6, eth0.Index) {
 			t.Errorf("%+v: announced while held", tt)
 		}
-		m.Set(start.Add(tt.release), probeDesired(ip6))
+		m.set(start.Add(tt.release), probeDesired(ip6))
 		lines := sent(m, start.Add(time.Minute))
 		if want := fmt.Sprintf("%v advertise %v at %v", tt.want, ip6, eth0.MAC); !slices.Contains(lines, want) {
 			t.Errorf("%+v: sent %q, want %q", tt, lines, want)

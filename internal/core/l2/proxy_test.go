@@ -14,7 +14,7 @@ func TestProxy(t *testing.T) {
 	m := New(DefaultConfig())
 	w := desired(VIP{IP: ip4, Interface: eth0, ProxyFor: owner}, VIP{IP: ip6, Interface: eth0, ProxyFor: owner})
 	w.PeerMACs = []MAC{owner, otherMAC}
-	m.Set(start, w)
+	m.set(start, w)
 	if out := m.Tick(start.Add(time.Hour), nil); len(out)+len(m.State().Addresses) > 0 {
 		t.Errorf("it announces %v, and reports %v", out, m.State())
 	}
@@ -43,7 +43,7 @@ func TestProxyWhileProbing(t *testing.T) {
 		m := New(DefaultConfig())
 		w := desired(VIP{IP: ip4, Interface: eth0, Probe: ProbeNodes, ProxyWhileProbing: owner})
 		w.PeerMACs = []MAC{owner, otherMAC}
-		m.Set(start, w)
+		m.set(start, w)
 		return m
 	}
 	m := newProber()
@@ -72,7 +72,7 @@ func TestProbeNodes(t *testing.T) {
 		w := desired(VIP{IP: ip4, Interface: eth0, Probe: ProbeNodes}, VIP{IP: ip4, Interface: eth1, Probe: ProbeNodes})
 		w.PeerMACs = []MAC{clientMAC}
 		m := New(DefaultConfig())
-		m.Set(start, w)
+		m.set(start, w)
 		for d := time.Duration(0); d < 10*time.Second; d += 100 * time.Millisecond {
 			for _, p := range m.Tick(start.Add(d), nil) {
 				if p.Interface == eth0.Index && p.SenderIP.IsUnspecified() {
@@ -112,7 +112,7 @@ func checkBudget(t *testing.T, n int, within time.Duration) {
 	t.Helper()
 	cfg := DefaultConfig()
 	m := New(cfg)
-	m.Set(start, manyVIPs(n))
+	m.set(start, manyVIPs(n))
 	const families = 2 // each has its own budget
 	announced := map[netip.Addr]bool{}
 	var packets, late int

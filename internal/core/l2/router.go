@@ -44,7 +44,7 @@ func (m *Machine) learnRouter(now time.Time, in *Packet) {
 		return
 	}
 	r.mac = mac
-	for _, t := range m.order {
+	for t := range m.activeTargets {
 		if t.Interface.Index != in.Interface || t.rival.mac != mac {
 			continue
 		}
@@ -55,8 +55,8 @@ func (m *Machine) learnRouter(now time.Time, in *Packet) {
 
 // resumeProbing ends the backoff of a contested VIP on all interfaces.
 func (m *Machine) resumeProbing(now time.Time, ip netip.Addr) {
-	for _, index := range m.interfaces {
-		if t := m.target(ip, index); t != nil && t.state == contested {
+	for t := range m.targetsOf(ip) {
+		if t.state == contested {
 			m.startProbing(now, t)
 		}
 	}

@@ -84,7 +84,7 @@ func TestRouterWithProxy(t *testing.T) {
 			m := New(DefaultConfig())
 			want := desired(tt.vip)
 			want.Gateways = map[int]netip.Addr{eth0.Index: tt.gateway}
-			m.Set(start, want)
+			m.set(start, want)
 			for now := start; now.Sub(start) < 2*time.Minute; now = now.Add(10 * ms) {
 				for _, p := range m.Tick(now, nil) {
 					exchange(m, now, p, tt.hosts)
@@ -109,7 +109,7 @@ func TestRouterAnnouncesVIP(t *testing.T) {
 	m := New(prober())
 	want := probeDesired(ip4)
 	want.Gateways = map[int]netip.Addr{eth0.Index: gateway}
-	m.Set(start, want)
+	m.set(start, want)
 	for _, ip := range []netip.Addr{gateway, ip4} {
 		m.Step(start, Packet{
 			Kind: ARPRequest, Interface: eth0.Index, Src: otherMAC, Dst: broadcastMAC(),

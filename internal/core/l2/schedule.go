@@ -22,7 +22,8 @@ type schedule struct {
 	due       time.Time // when the next packet is due; zero if none is
 }
 
-// tickBatch limits how many targets one Tick serves, because the driver holds a lock meanwhile.
+// tickBatch limits how many targets one Tick serves, because the driver holds a lock meanwhile. Each
+// protocol gets half.
 const tickBatch = 64
 
 // refreshGrid groups refreshes by the second, because waking up the process costs more than sending a packet.
@@ -33,6 +34,7 @@ func (m *Machine) startBurst(now time.Time, t *target) {
 	t.burstStart = now
 	t.step = -1
 	t.defending = false
+	m.activate(t)
 	m.advance(now, t)
 }
 
@@ -101,16 +103,28 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		return out
 	}
 	m.next = time.Time{}
-	m.countVIPs(now)
-	served := 0
-	skipped := 0 // targets in a row that could send nothing
-	for ; skipped < len(m.order); m.cursor++ {
-		if served == tickBatch {
-			m.next = now
-			return out
+	m.countNewVIPs(now)
+	for _, q := range []*queue{&m.arpQueue, &m.ndpQueue} {
+		var quota int
+		out, quota = m.serveActive(now, q, out, tickBatch/2)
+		out, quota = m.serveResting(now, q, out, quota)
+		if quota == 0 {
+			m.wakeBy(now)
 		}
-		m.cursor %= len(m.order)
-		t := m.order[m.cursor]
+	}
+	return out
+}
+
+// serveActive appends the packets that are due for the active targets of a queue. It serves at most quota targets, and
+// returns the rest of the quota.
+func (m *Machine) serveActive(now time.Time, q *queue, out []Packet, quota int) ([]Packet, int) {
+	skipped := 0 // targets in a row that could send nothing
+	for ; skipped < len(q.active); q.cursor++ {
+		if quota == 0 {
+			return out, 0
+		}
+		q.cursor %= len(q.active)
+		t := q.active[q.cursor]
 		out = m.recheck(now, t, out)
 		if wait, until := m.mustWait(now, t); wait {
 			m.wakeBy(until)
@@ -118,10 +132,26 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 			continue
 		}
 		out = m.serve(now, t, out)
-		served++
+		quota--
 		skipped = 0
 	}
-	return out
+	m.pruneActive(q)
+	return out, quota
+}
+
+// serveResting is serveActive for the refreshes of the resting targets. The longest overdue goes first.
+func (m *Machine) serveResting(now time.Time, q *queue, out []Packet, quota int) ([]Packet, int) {
+	for t := q.firstResting(); t != nil && quota > 0; t = q.firstResting() {
+		if wait, until := m.mustWait(now, t); wait {
+			m.wakeBy(until)
+			break
+		}
+		q.resting.Pop()
+		out = m.serve(now, t, out)
+		q.rest(t)
+		quota--
+	}
+	return out, quota
 }
 
 // mustWait reports whether a target has nothing due or is rate-limited, and when to look at it again (zero: never).
@@ -133,7 +163,7 @@ func (m *Machine) mustWait(now time.Time, t *target) (wait bool, until time.Time
 	switch {
 	case m.allows(now, t.IP, m.packetsDue(now, t), p):
 		return false, time.Time{}
-	case p == refreshPriority: // a node with thousands of VIPs must not scan them all the time
+	case p == refreshPriority: // a node with thousands of VIPs must not wake up all the time
 		return true, now.Add(refreshGrid / 2)
 	}
 	return true, now.Add(budgetRetry)

@@ -44,7 +44,7 @@ func describe(p Packet) string {
 func TestBurstIPv4(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	m.Set(start, desired(on(ip4, eth0)))
+	m.set(start, desired(on(ip4, eth0)))
 	want := []string{
 		"0s request 192.0.2.1 at 02:00:00:00:00:01", "0s reply 192.0.2.1 at 02:00:00:00:00:01",
 		"200ms request 192.0.2.1 at 02:00:00:00:00:01", "200ms reply 192.0.2.1 at 02:00:00:00:00:01",
@@ -70,7 +70,7 @@ func TestBurstIPv6(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Refresh = 0
 	m := New(cfg)
-	m.Set(start, desired(on(ip6, eth0)))
+	m.set(start, desired(on(ip6, eth0)))
 	want := []string{
 		"0s advertise 2001:db8::1:2:3 at 02:00:00:00:00:01",
 		"200ms advertise 2001:db8::1:2:3 at 02:00:00:00:00:01",
@@ -122,7 +122,7 @@ func TestBurstRestarts(t *testing.T) {
 				for _, l := range interfaces {
 					w.VIPs = append(w.VIPs, on(ip4, l))
 				}
-				m.Set(now, w)
+				m.set(now, w)
 			}
 			set(eth0)
 			now = start.Add(10 * time.Second)
@@ -141,7 +141,7 @@ func TestRefreshSpread(t *testing.T) {
 	const addresses = 600
 	cfg := DefaultConfig()
 	m := New(cfg)
-	m.Set(start, manyVIPs(addresses/2))
+	m.set(start, manyVIPs(addresses/2))
 	begin := start.Add(time.Minute)
 	for now := m.Next(); now.Before(begin); now = m.Next() {
 		m.Tick(now, nil)
@@ -178,7 +178,7 @@ func TestNoCatchUpAfterPause(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Refresh = 0
 	m := New(cfg)
-	m.Set(start, desired(on(ip6, eth0)))
+	m.set(start, desired(on(ip6, eth0)))
 	m.Tick(start, nil)
 	got := m.Tick(start.Add(4*time.Second), nil)
 	if len(got) != 2 || got[0].Kind != Advertisement || got[1].Kind != Solicitation {
@@ -194,8 +194,8 @@ func TestNoCatchUpAfterPause(t *testing.T) {
 func TestTickInBatches(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	w := manyVIPs(500)
-	m.Set(start, w)
+	w := manyVIPs(8 * tickBatch)
+	m.set(start, w)
 	var got []netip.Addr
 	for now := start; len(got) < len(w.VIPs); now = now.Add(50 * time.Millisecond) {
 		part := m.Tick(now, nil)
@@ -210,7 +210,11 @@ func TestTickInBatches(t *testing.T) {
 	for _, a := range w.VIPs {
 		want = append(want, a.IP)
 	}
-	if diff := cmp.Diff(want, got[:len(want)], cmpAddr()); diff != "" {
+	got = got[:len(want)]
+	byFamily := func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() } // the protocols take turns in batches
+	slices.SortStableFunc(want, byFamily)
+	slices.SortStableFunc(got, byFamily)
+	if diff := cmp.Diff(want, got, cmpAddr()); diff != "" {
 		t.Errorf("announced (-want +got):\n%s", diff)
 	}
 }
@@ -219,9 +223,9 @@ func TestTickInBatches(t *testing.T) {
 func TestDefendInBurst(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	m.Set(start, manyVIPs(tickBatch))
+	m.set(start, manyVIPs(tickBatch))
 	first := m.Tick(start, nil)[0]
-	m.defend(start, m.order[0])
+	m.defend(start, m.target(first.TargetIP, first.Interface))
 	later := m.Tick(start, m.Tick(start, nil))
 	i := slices.IndexFunc(later, func(p Packet) bool { return p.TargetIP == first.TargetIP })
 	if i < 0 || later[i].Kind != ARPRequest {
@@ -232,7 +236,7 @@ func TestDefendInBurst(t *testing.T) {
 func TestIdleSchedule(t *testing.T) {
 	t.Parallel()
 	m := New(Config{})
-	m.Set(start, desired(on(ip4, eth0)))
+	m.set(start, desired(on(ip4, eth0)))
 	if got := m.Next(); !got.IsZero() {
 		t.Errorf("without repeats and refresh there is work at %v", got)
 	}
@@ -247,7 +251,7 @@ func setAnswerOnly(m *Machine, now time.Time, answerOnly bool) {
 	for _, ip := range []netip.Addr{ip4, ip6} {
 		w.VIPs = append(w.VIPs, VIP{IP: ip, Interface: eth0, AnswerOnly: answerOnly})
 	}
-	m.Set(now, w)
+	m.set(now, w)
 }
 
 // countAnnouncements returns how many of the packets are announcements.
@@ -266,7 +270,7 @@ func TestAnswerOnlyEndsWithTakeover(t *testing.T) {
 	t.Parallel()
 	announcement := func(ip netip.Addr, mac MAC) Packet {
 		other := New(DefaultConfig())
-		other.Set(start, desired(on(ip, Interface{Index: eth0.Index, MAC: mac})))
+		other.set(start, desired(on(ip, Interface{Index: eth0.Index, MAC: mac})))
 		return other.Tick(start, nil)[0]
 	}
 	for _, request := range []Packet{arpRequest(ip4), solicitation(ip6)} {
@@ -287,7 +291,7 @@ func TestAnswerOnlyEndsWithTakeover(t *testing.T) {
 		} {
 			w := desired(VIP{IP: ip, Interface: eth0, AnswerOnly: step.offered})
 			w.PeerMACs = []MAC{otherMAC}
-			m.Set(start, w)
+			m.set(start, w)
 			m.Step(start, step.received)
 			if _, replies := m.Step(start, request); replies != step.wantReplies {
 				t.Errorf("%v: after %s, it replies: %v, want %v", ip, step.name, replies, step.wantReplies)
@@ -341,7 +345,7 @@ func TestAnswerOnly(t *testing.T) {
 func TestRefreshDuringLivenessProbes(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	m.Set(start, manyVIPs(1))
+	m.set(start, manyVIPs(1))
 	refreshes := 0
 	for elapsed := time.Duration(0); elapsed < 3*time.Minute; elapsed += 200 * time.Millisecond {
 		now := start.Add(elapsed)

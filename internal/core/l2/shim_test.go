@@ -15,7 +15,7 @@ func withShim(vip VIP) *Machine {
 	w.VIPs[1].IP = ip6
 	w.Shims = []Shim{{Interface: eth1, Parent: eth0.Index}}
 	m := New(DefaultConfig())
-	m.Set(start, w)
+	m.set(start, w)
 	return m
 }
 

@@ -150,7 +150,8 @@ func peakARPRate(takeovers []takeover) (peak int) {
 	}
 	for i, t := range takeovers {
 		runUntil(t.at)
-		desired.VIPs = append(desired.VIPs, corel2.VIP{IP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), Interface: eth0})
+		ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
+		desired.VIPs = desired.VIPs.With(ip, &[]corel2.VIP{{IP: ip, Interface: eth0}})
 		machine.Set(t.at, desired)
 	}
 	runUntil(takeovers[len(takeovers)-1].at.Add(10 * time.Second))

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
@@ -28,7 +29,7 @@ func answering(n int) (d *Driver, requests [][]byte) {
 	for i := range n {
 		ips = append(ips, scattered4(i), scattered6(i))
 	}
-	d.Set(own(l, ips...))
+	d.set(own(l, ips...))
 	d.Lease(time.Now().Add(time.Hour))
 	last4 := scattered4(n - 1)
 	last6 := scattered6(n - 1)
@@ -72,13 +73,13 @@ func TestFilterCost(t *testing.T) {
 	for _, n := range []int{1, 64, 10_000} {
 		var values []uint32
 		for i := range n {
-			values = append(values, lastBits(scattered4(i)))
+			values = append(values, ipspan.Tail(scattered4(i)))
 		}
 		spans := spansOf(values)
 		programs := map[int][]bpf.Instruction{unix.ETH_P_ARP: filterARP(spans), unix.ETH_P_IPV6: filterNDP(spans)}
 		for protocol, program := range programs {
 			worst := 0
-			values := []uint32{0, spans[0].low, spans[len(spans)/2].low, spans[len(spans)-1].high, math.MaxUint32}
+			values := []uint32{0, spans[0].Low, spans[len(spans)/2].Low, spans[len(spans)-1].High, math.MaxUint32}
 			for _, at := range values {
 				worst = max(worst, steps(t, program, at))
 			}

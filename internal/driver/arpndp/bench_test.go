@@ -34,7 +34,7 @@ func BenchmarkARPReply(b *testing.B) {
 	for i := range 10_000 {
 		ips = append(ips, netip.AddrFrom4([4]byte{198, 51, byte(i >> 8), byte(i)}))
 	}
-	d.Set(own(localInterface(b, "bench0"), ips...))
+	d.set(own(localInterface(b, "bench0"), ips...))
 	w := newWire(b, far, arp)
 	w.ready(b, ips[0], kernel)
 	fd := -1
@@ -82,7 +82,7 @@ func BenchmarkTakeover(b *testing.B) {
 			var times []time.Duration
 			for b.Loop() {
 				b.StopTimer()
-				d.Set(own(l, vip4, vip6))
+				d.set(own(l, vip4, vip6))
 				w.ready(b, map[int]netip.Addr{4: vip4, 6: vip6}[family])
 				if family == 6 {
 					time.Sleep(300 * time.Millisecond) // the groups of the last time are being left
@@ -90,7 +90,7 @@ func BenchmarkTakeover(b *testing.B) {
 				_ = w.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
 				b.StartTimer()
 				begin := time.Now()
-				d.Set(own(l, append([]netip.Addr{vip4, vip6}, ips...)...))
+				d.set(own(l, append([]netip.Addr{vip4, vip6}, ips...)...))
 				w.awaitAnnouncements(b, len(ips))
 				times = append(times, time.Since(begin))
 			}

@@ -80,7 +80,7 @@ func answerUntilStdinEnds(t *testing.T, name string) {
 		t.Errorf("capabilities are not %q:\n%s", want, status)
 	}
 	d := running(t, l2.DefaultConfig())
-	d.Set(own(localInterface(t, name), vip4, vip6))
+	d.set(own(localInterface(t, name), vip4, vip6))
 	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
 		t.Error(err)
 	}

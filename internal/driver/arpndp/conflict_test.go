@@ -24,7 +24,7 @@ func TestConflict(t *testing.T) {
 	cfg := l2.DefaultConfig()
 	cfg.Check = 0
 	d := running(t, cfg)
-	d.Set(own(localInterface(t, "conflict0"), vip4, vip6))
+	d.set(own(localInterface(t, "conflict0"), vip4, vip6))
 	select {
 	case <-d.Changed():
 	case <-time.After(netns.Timeout):
@@ -56,7 +56,7 @@ func TestProbe(t *testing.T) {
 	for i := range desired.VIPs {
 		desired.VIPs[i].Probe = l2.ProbeAll
 	}
-	d.Set(desired)
+	d.set(desired)
 	s := awaitState(t, d, func(s l2.State) bool {
 		return len(s.Addresses[1].Interfaces) > 0 && len(s.Addresses[3].Interfaces) > 0
 	})
@@ -102,7 +102,7 @@ func TestProbeMany(t *testing.T) {
 	for i := range desired.VIPs {
 		desired.VIPs[i].Probe = l2.ProbeAll
 	}
-	d.Set(desired)
+	d.set(desired)
 	awaitState(t, d, func(s l2.State) bool {
 		return !slices.ContainsFunc(
 			s.Addresses,
@@ -129,7 +129,7 @@ func TestProbeDAD(t *testing.T) {
 	d := running(t, cfg)
 	desired := own(localInterface(t, "rival0"), vip6)
 	desired.VIPs[0].Probe = l2.ProbeAll
-	d.Set(desired)
+	d.set(desired)
 	far.AddAddrDAD(t, "eth0", netip.PrefixFrom(vip6, 64))
 	netns.Eventually(t, func() error {
 		ours := len(d.State().Addresses[0].Interfaces) > 0
@@ -149,7 +149,7 @@ func TestDefend(t *testing.T) {
 	cfg.Defend = time.Hour
 	d := running(t, cfg)
 	l := localInterface(t, "defend0")
-	d.Set(own(l, vip4, vip6))
+	d.set(own(l, vip4, vip6))
 	w4 := newWire(t, far, arp)
 	w6 := newWire(t, far, ip6)
 	w4.ready(t, vip4)
@@ -202,7 +202,7 @@ func TestTwoInterfacesOnOneSegment(t *testing.T) {
 	l1 := localInterface(t, "two1")
 	d.Set(l2.Desired{
 		LocalMACs: []l2.MAC{l0.MAC, l1.MAC},
-		VIPs:      []l2.VIP{{IP: vip4, Interface: l0}, {IP: vip4, Interface: l1}},
+		VIPs:      l2.VIPsOf(l2.VIP{IP: vip4, Interface: l0}, l2.VIP{IP: vip4, Interface: l1}),
 	})
 	// Each interface sends requests, and the other one answers.
 	s := awaitState(

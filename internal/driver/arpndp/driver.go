@@ -21,7 +21,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -47,12 +47,13 @@ type Driver struct {
 
 	mu             sync.Mutex // guards all below
 	machine        *l2.Machine
-	arp, ndp       *socket    // nil unless Run is running
-	desired        l2.Desired // from the last Set that changed VIPs or interfaces
-	desiredChanged bool       // Run has not updated its sockets and multicast groups for desired yet
-	filterErr      error      // from attaching a packet filter; it ends Run
-	revision       uint64     // of the state machine, when changed was last signalled
-	nextWakeup     time.Time  // when the timer of Run fires
+	arp, ndp       *socket      // nil unless Run is running
+	desired        l2.Desired   // from the last Set
+	ipv4, ipv6     *filterInput // the VIPs of desired
+	desiredChanged bool         // Run has not updated its sockets and multicast groups for desired yet
+	filterErr      error        // from attaching a packet filter; it ends Run
+	revision       uint64       // of the state machine, when changed was last signalled
+	nextWakeup     time.Time    // when the timer of Run fires
 }
 
 // New returns a Driver that does nothing until Run. cfg sets the timers of announcements and probes.
@@ -63,6 +64,8 @@ func New(cfg l2.Config, log *slog.Logger) *Driver {
 		changed:  latest.NewSignal(),
 		received: make(chan l2.Packet, backlog),
 		machine:  l2.New(cfg),
+		ipv4:     newFilterInput(),
+		ipv6:     newFilterInput(),
 	}
 }
 
@@ -76,8 +79,13 @@ func (d *Driver) Set(desired l2.Desired) {
 	probingChanged := desired.ReceiveAll != d.desired.ReceiveAll ||
 		!slices.Equal(desired.ProbeInterfaces, d.desired.ProbeInterfaces)
 	shimsChanged := !slices.Equal(desired.Shims, d.desired.Shims) // the node's macvlan interfaces
+	for c := range desired.VIPs.Since(d.desired.VIPs) {
+		if c.Before == nil || c.After == nil {
+			d.filterInputFor(c.Key).update(c.Key, c.After != nil)
+		}
+	}
+	d.desired = desired
 	if vipsChanged || probingChanged || shimsChanged {
-		d.desired = desired
 		d.desiredChanged = true
 		d.updateFilters()
 		d.wake.Notify()
@@ -85,39 +93,30 @@ func (d *Driver) Set(desired l2.Desired) {
 	d.notify()
 }
 
+// filterInputFor returns the input for the filter of the protocol that resolves an IP.
+func (d *Driver) filterInputFor(ip netip.Addr) *filterInput {
+	if ip.Is4() {
+		return d.ipv4
+	}
+	return d.ipv6
+}
+
 // updateFilters makes the kernel pass the packets that are about the desired VIPs. The caller holds mu.
 func (d *Driver) updateFilters() {
 	if d.arp == nil {
 		return // Run will call it
 	}
-	var v4, v6 []uint32
-	for _, vip := range d.desired.VIPs {
-		if vip.IP.Is4() {
-			v4 = append(v4, lastBits(vip.IP))
-		} else {
-			v6 = append(v6, lastBits(vip.IP))
-		}
-	}
-	spans4 := spansOf(v4)
-	spans6 := spansOf(v6)
-	if d.desired.ReceiveAll {
-		spans4 = []span{{low: 0, high: math.MaxUint32}}
-		spans6 = spans4
-	}
-	interfaces := interfacesOf(d.desired)
-	d.filterErr = errors.Join(d.filterErr, d.arp.setFilter(interfaces, spans4), d.ndp.setFilter(interfaces, spans6))
+	interfaces := d.interfaces()
+	d.filterErr = errors.Join(d.filterErr,
+		d.arp.setFilter(d.ipv4.passList(interfaces, d.desired.ReceiveAll)),
+		d.ndp.setFilter(d.ipv6.passList(interfaces, d.desired.ReceiveAll)))
 }
 
-// interfacesOf returns the sorted indices of the interfaces that have a VIP or send liveness probes.
-func interfacesOf(desired l2.Desired) []int {
-	indices := slices.Clone(desired.ProbeInterfaces)
-	for _, vip := range desired.VIPs {
-		if !slices.Contains(indices, vip.Interface.Index) {
-			indices = append(indices, vip.Interface.Index)
-		}
-	}
+// interfaces returns the sorted indices of the interfaces that have a VIP or send liveness probes. The caller holds mu.
+func (d *Driver) interfaces() []int {
+	indices := append(d.machine.Interfaces(), d.desired.ProbeInterfaces...)
 	slices.Sort(indices)
-	return indices
+	return slices.Compact(indices)
 }
 
 // SendProbe sends a liveness probe or the reply to one at once, or drops it. A liveness probe is an ARP or NDP request
@@ -222,11 +221,11 @@ func (d *Driver) close() {
 // loop sends announcements when they are due, and keeps the sending sockets and multicast groups up to date.
 func (d *Driver) loop(ctx context.Context) error {
 	// Joining thousands of groups takes longer than announcements may wait, so it has its own goroutine.
-	groupVIPs := latest.New[[]l2.VIP]()
+	groupUpdates := latest.New[l2.Desired]()
 	var joining sync.WaitGroup
-	joining.Go(func() { syncGroups(groupVIPs, d.log) })
+	joining.Go(func() { syncGroups(groupUpdates, d.log) })
 	defer joining.Wait()
-	defer close(groupVIPs)
+	defer close(groupUpdates)
 
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -238,27 +237,34 @@ func (d *Driver) loop(ctx context.Context) error {
 		case <-timer.C:
 		}
 		d.announce()
-		desired, changed, err := d.takeDesired()
+		change, err := d.takeChange()
 		if err != nil {
 			return err
 		}
-		if changed {
-			interfaces := interfacesOf(desired)
-			d.arp.closeSendersExcept(interfaces)
-			d.ndp.closeSendersExcept(interfaces)
-			groupVIPs.Put(solicitedVIPs(desired))
+		if change != nil {
+			d.arp.closeSendersExcept(change.interfaces)
+			d.ndp.closeSendersExcept(change.interfaces)
+			groupUpdates.Put(change.desired)
 		}
 		timer.Reset(d.scheduleWakeup())
 	}
 }
 
-// takeDesired returns the desired state, whether it has changed since the last call, and any error of the filters.
-func (d *Driver) takeDesired() (desired l2.Desired, changed bool, err error) {
+// desiredChange is a new desired state, with the interfaces that it uses.
+type desiredChange struct {
+	desired    l2.Desired
+	interfaces []int
+}
+
+// takeChange returns the desired state if it has changed since the last call, and any error of the filters.
+func (d *Driver) takeChange() (change *desiredChange, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	changed = d.desiredChanged
+	if d.desiredChanged {
+		change = &desiredChange{desired: d.desired, interfaces: d.interfaces()}
+	}
 	d.desiredChanged = false
-	return d.desired, changed, d.filterErr
+	return change, d.filterErr
 }
 
 // announce sends everything that is due, unless the lease has expired.

@@ -20,7 +20,7 @@ func TestKernelResolves(t *testing.T) {
 	_, far := vethPair(t, "resolve0")
 	d := running(t, silent())
 	l := localInterface(t, "resolve0")
-	d.Set(own(l, vip4, vip6))
+	d.set(own(l, vip4, vip6))
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		triggerResolution(t, far, ip)
 		awaitNeighbor(t, far, ip, l.MAC)
@@ -47,7 +47,7 @@ func TestTakeOver(t *testing.T) {
 		far.SetNeighbor(t, "eth0", ip, otherMAC)
 	}
 	begin := time.Now()
-	d.Set(own(l, vip4, vip6))
+	d.set(own(l, vip4, vip6))
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		awaitNeighbor(t, far, ip, l.MAC)
 	}
@@ -66,7 +66,7 @@ func TestSetBeforeRun(t *testing.T) {
 	w := newWire(t, far, arp)
 	l := localInterface(t, "before0")
 	d := New(l2.DefaultConfig(), slog.New(slog.DiscardHandler))
-	d.Set(own(l, vip4))
+	d.set(own(l, vip4))
 	run(t, d)
 	if p, _ := w.receive(t, l2.ARPRequest); p.SenderIP != vip4 || p.SenderMAC != l.MAC || p.Dst != broadcast() {
 		t.Errorf("announced: %+v", p)
@@ -78,7 +78,7 @@ func TestKernelDAD(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "dad0")
 	d := running(t, silent())
-	d.Set(own(localInterface(t, "dad0"), vip6))
+	d.set(own(localInterface(t, "dad0"), vip6))
 	newWire(t, far, ip6).ready(t, vip6)
 	far.AddAddrDAD(t, "eth0", netip.PrefixFrom(vip6, 64))
 	netns.Eventually(t, func() error {
@@ -97,7 +97,7 @@ func TestInterfaceChanges(t *testing.T) {
 	check := func(what string) {
 		t.Helper()
 		l := localInterface(t, "change0")
-		d.Set(own(l, vip4, vip6))
+		d.set(own(l, vip4, vip6))
 		w4 := newWire(t, far, arp)
 		w6 := newWire(t, far, ip6)
 		w4.ready(t, vip4)
@@ -118,7 +118,7 @@ func TestInterfaceChanges(t *testing.T) {
 
 	mac := l2.MAC{2, 0, 0, 0, 0, 0x77}
 	host.SetMAC(t, "change0", mac)
-	d.Set(own(localInterface(t, "change0"), vip4, vip6))
+	d.set(own(localInterface(t, "change0"), vip4, vip6))
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		awaitNeighbor(t, far, ip, mac) // by the announcements, nobody asked
 	}
@@ -141,10 +141,10 @@ func TestRelease(t *testing.T) {
 	d := running(t, silent())
 	l := localInterface(t, "release0")
 	second := vip4.Next()
-	d.Set(own(l, vip4, second))
+	d.set(own(l, vip4, second))
 	w := newWire(t, far, arp)
 	w.ready(t, vip4, second)
-	d.Set(own(l, second))
+	d.set(own(l, second))
 	gone := w.request(vip4)
 	kept := w.request(second)
 	gone.SenderIP = netip.MustParseAddr("192.0.2.222")
@@ -175,7 +175,7 @@ func TestBridge(t *testing.T) {
 	for i := range desired.VIPs {
 		desired.VIPs[i].Probe = l2.ProbeAll
 	}
-	d.Set(desired)
+	d.set(desired)
 	awaitState(t, d, func(s l2.State) bool {
 		return len(s.Addresses[0].Interfaces) > 0 && len(s.Addresses[1].Interfaces) > 0
 	})

@@ -5,13 +5,15 @@
 package arpndp
 
 import (
-	"encoding/binary"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/core/ipspan"
 )
 
 // A busy L2 segment is full of requests for other hosts, and each packet that reaches this process costs a wakeup. So
@@ -37,6 +39,7 @@ const (
 	offsetARPTargetIP  = 38
 
 	offsetIPv6NextHeader = 20 // followed by the hop limit
+	offsetIPv6Source     = 22
 	offsetIPv6SourceTail = 34 // the last 32 bits of the source address
 	offsetIPv6Dest       = 38
 	offsetICMPv6Type     = 54
@@ -51,51 +54,59 @@ const (
 	icmpAdvertisement = 136
 )
 
-// span is an inclusive range of IPs, by their last 32 bits.
-type span struct{ low, high uint32 }
+// The first 16 bits of IPv6 addresses.
+const (
+	linkScopeMulticast = 0xff02
+	linkLocalUnicast   = 0xfe80
+)
 
-// lastBits returns the last 32 bits of an IP.
-func lastBits(ip netip.Addr) uint32 {
-	b := ip.As16()
-	return binary.BigEndian.Uint32(b[12:])
+// filterInput is what the filter of one protocol knows of the VIPs. It is updated one IP at a time.
+type filterInput struct {
+	cover ipspan.Cover
+	slots slotCounts
 }
 
-// spansOf returns at most maxSpans spans that contain all values, split at the widest gaps. It sorts values in place.
-func spansOf(values []uint32) []span {
-	slices.Sort(values)
-	var cuts []int // a cut at i separates values[i-1] from values[i]
-	gap := func(cut int) uint32 { return values[cut] - values[cut-1] }
-	for i := 1; i < len(values); i++ { // keep the widest gaps so far, in descending order
-		place := len(cuts)
-		for place > 0 && gap(cuts[place-1]) < gap(i) {
-			place--
-		}
-		cuts = slices.Insert(cuts, place, i)
-		cuts = cuts[:min(len(cuts), maxSpans-1)]
-	}
-	cuts = append(cuts, len(values))
-	slices.Sort(cuts)
+func newFilterInput() *filterInput { return &filterInput{cover: ipspan.Cover{Limit: maxSpans}} }
 
-	var spans []span
-	start := 0
-	for _, end := range cuts {
-		if end > start {
-			spans = append(spans, span{low: values[start], high: values[end-1]})
-		}
-		start = end
-	}
-	return spans
+// update adds an IP, or removes one that was added.
+func (in *filterInput) update(ip netip.Addr, member bool) {
+	in.cover.Update(ip, member)
+	in.slots.update(ip, member)
 }
 
-// assemble returns the BPF program for the socket of a protocol (an EtherType). Of the packets from the given
-// interfaces, it passes unicast replies and link probes to this host, and those about an IP in the spans.
-func assemble(protocol int, interfaces []int, spans []span) ([]bpf.RawInstruction, error) {
-	program := onlyInterfaces(interfaces)
+// passList returns the list for these VIPs, or for all packets.
+func (in *filterInput) passList(interfaces []int, all bool) *passList {
+	if all {
+		return &passList{interfaces: interfaces, spans: []ipspan.Span{{Low: 0, High: math.MaxUint32}}}
+	}
+	return &passList{interfaces: interfaces, spans: in.cover.Spans(), foreign: in.slots.unused()}
+}
+
+// passList says which packets a socket receives. Of those from the interfaces, these are the unicast replies and link
+// probes to this host, and the packets about an IP in the spans.
+type passList struct {
+	interfaces []int
+	spans      []ipspan.Span
+	// foreign has the IPs whose announcements and conflict checks are dropped nevertheless; see foreign.go.
+	foreign bitmap
+}
+
+func (l *passList) equal(other *passList) bool {
+	return l.foreign == other.foreign &&
+		slices.Equal(l.spans, other.spans) &&
+		slices.Equal(l.interfaces, other.interfaces)
+}
+
+// assemble returns the BPF program for the socket of a protocol (an EtherType).
+func assemble(protocol int, l *passList) ([]bpf.RawInstruction, error) {
+	program := onlyInterfaces(l.interfaces)
 	if protocol == unix.ETH_P_ARP {
-		program = slices.Concat(program, passReplies(offsetARPOperation, 2, arpOperationReply), filterARP(spans))
+		replies := passReplies(offsetARPOperation, 2, arpOperationReply)
+		program = slices.Concat(program, replies, dropForeignARP(&l.foreign), filterARP(l.spans))
 	} else {
 		replies := passReplies(offsetICMPv6Type, 1, icmpAdvertisement)
-		program = slices.Concat(program, onlyICMP(), replies, passLinkProbes(), filterNDP(spans))
+		program = slices.Concat(program, onlyICMP(), replies, passLinkProbes())
+		program = slices.Concat(program, dropForeignNDP(&l.foreign), filterNDP(l.spans))
 	}
 	filter, err := bpf.Assemble(program)
 	if err != nil {
@@ -143,10 +154,6 @@ func passReplies(offset uint32, size int, replyType uint32) []bpf.Instruction {
 // passLinkProbes returns instructions that pass a solicitation for a link-local address that is sent to a multicast
 // group, but in a unicast frame to this host. Only speakers send those. Otherwise the program continues after them.
 func passLinkProbes() []bpf.Instruction {
-	const (
-		linkScopeMulticast = 0xff02
-		linkLocalUnicast   = 0xfe80
-	)
 	return []bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_HOST, SkipTrue: 7},
@@ -161,7 +168,7 @@ func passLinkProbes() []bpf.Instruction {
 }
 
 // filterARP returns instructions that pass ARP packets about IPs in the spans, unless they are sent to another host.
-func filterARP(spans []span) []bpf.Instruction {
+func filterARP(spans []ipspan.Span) []bpf.Instruction {
 	return append([]bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_OTHERHOST, SkipTrue: 1},
@@ -171,7 +178,7 @@ func filterARP(spans []span) []bpf.Instruction {
 
 // filterNDP returns instructions that pass neighbour solicitations and advertisements about IPs in the spans, unless
 // they are sent to another host. They must follow onlyICMP.
-func filterNDP(spans []span) []bpf.Instruction {
+func filterNDP(spans []ipspan.Span) []bpf.Instruction {
 	return append([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: offsetICMPv6Type, Size: 1},
 		bpf.JumpIf{Cond: bpf.JumpLessThan, Val: icmpSolicitation, SkipTrue: 3},
@@ -184,7 +191,7 @@ func filterNDP(spans []span) []bpf.Instruction {
 
 // passAbout returns instructions that pass the packet if the four bytes at either offset are in one of the spans, and
 // drop it otherwise.
-func passAbout(targetOffset, senderOffset uint32, spans []span) []bpf.Instruction {
+func passAbout(targetOffset, senderOffset uint32, spans []ipspan.Span) []bpf.Instruction {
 	var program []bpf.Instruction
 	for _, offset := range []uint32{targetOffset, senderOffset} {
 		program = append(program, bpf.LoadAbsolute{Off: offset, Size: 4})
@@ -195,12 +202,12 @@ func passAbout(targetOffset, senderOffset uint32, spans []span) []bpf.Instructio
 
 // passWithin returns instructions that pass the packet if the last loaded value is in one of the spans. Otherwise the
 // program continues after them.
-func passWithin(spans []span) []bpf.Instruction {
+func passWithin(spans []ipspan.Span) []bpf.Instruction {
 	var program []bpf.Instruction
 	for _, s := range spans {
 		program = append(program,
-			bpf.JumpIf{Cond: bpf.JumpLessThan, Val: s.low, SkipTrue: 2},
-			bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: s.high, SkipTrue: 1},
+			bpf.JumpIf{Cond: bpf.JumpLessThan, Val: s.Low, SkipTrue: 2},
+			bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: s.High, SkipTrue: 1},
 			bpf.RetConstant{Val: wholeFrame})
 	}
 	return program

@@ -15,9 +15,18 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
+
+func spansOf(tails []uint32) []ipspan.Span {
+	cover := ipspan.Cover{Limit: maxSpans}
+	for _, tail := range tails {
+		cover.Add(tail)
+	}
+	return cover.Spans()
+}
 
 func TestSpans(t *testing.T) {
 	t.Parallel()
@@ -25,21 +34,24 @@ func TestSpans(t *testing.T) {
 	tests := []struct {
 		name   string
 		values []uint32
-		want   []span
+		want   [][2]uint32
 	}{
 		{"none", nil, nil},
-		{"one", []uint32{7}, []span{{7, 7}}},
-		{"one, twice", []uint32{7, 7}, []span{{7, 7}, {7, 7}}},
-		{"as many as may be", []uint32{1, 3, 5, 7}, []span{{1, 1}, {3, 3}, {5, 5}, {7, 7}}},
-		{"the widest gaps stay", []uint32{33, 1, 3, 10, 12, 30, 50}, []span{{1, 3}, {10, 12}, {30, 33}, {50, 50}}},
-		{"gaps of one width", []uint32{1, 3, 5, 7, 9}, []span{{1, 1}, {3, 3}, {5, 5}, {7, 9}}},
-		{"the ends", []uint32{0, top}, []span{{0, 0}, {top, top}}},
+		{"one", []uint32{7}, [][2]uint32{{7, 7}}},
+		{"one, twice", []uint32{7, 7}, [][2]uint32{{7, 7}}},
+		{"as many as may be", []uint32{1, 3, 5, 7}, [][2]uint32{{1, 1}, {3, 3}, {5, 5}, {7, 7}}},
+		{"the widest gaps stay", []uint32{33, 1, 3, 10, 12, 30, 50}, [][2]uint32{{1, 3}, {10, 12}, {30, 33}, {50, 50}}},
+		{"gaps of one width", []uint32{1, 3, 5, 7, 9}, [][2]uint32{{1, 1}, {3, 3}, {5, 5}, {7, 9}}},
+		{"the ends", []uint32{0, top}, [][2]uint32{{0, 0}, {top, top}}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			got := spansOf(slices.Clone(tt.values))
-			if diff := cmp.Diff(tt.want, got, cmp.AllowUnexported(span{})); diff != "" {
+			var got [][2]uint32
+			for _, s := range spansOf(tt.values) {
+				got = append(got, [2]uint32{s.Low, s.High})
+			}
+			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("spans (-want +got):\n%s", diff)
 			}
 		})
@@ -81,12 +93,12 @@ func TestFilterAgainstSpans(t *testing.T) {
 		for range rng.IntN(200) {
 			values = append(values, rng.Uint32N(500)+rng.Uint32N(2)*(math.MaxUint32-500))
 		}
-		spans := spansOf(slices.Clone(values))
+		spans := spansOf(values)
 		if len(spans) > maxSpans {
 			t.Fatalf("seed %d: %d spans", seed, len(spans))
 		}
 		within := func(v uint32) bool {
-			return slices.ContainsFunc(spans, func(s span) bool { return s.low <= v && v <= s.high })
+			return slices.ContainsFunc(spans, func(s ipspan.Span) bool { return s.Low <= v && v <= s.High })
 		}
 		for _, v := range values {
 			if !within(v) {
@@ -149,7 +161,7 @@ func ndpFrame(target, sender netip.Addr) []byte {
 func TestFilterRejects(t *testing.T) {
 	t.Parallel()
 	edit := func(b []byte, at int, values ...byte) []byte { copy(b[at:], values); return b }
-	all := []span{{0, math.MaxUint32}}
+	all := []ipspan.Span{{Low: 0, High: math.MaxUint32}}
 	arp := func() []byte { return arpFrame(vip4, far4.Addr()) }
 	ndp := func() []byte { return ndpFrame(vip6, far6.Addr()) }
 	tests := []struct {
@@ -192,11 +204,11 @@ func TestFilterTracksVIPs(t *testing.T) {
 	}
 	slices.SortFunc(ips, netip.Addr.Compare)
 	ips = slices.Compact(ips)
-	d.Set(own(l, ips[0]))
+	d.set(own(l, ips[0]))
 	w := newWire(t, far, arp)
 	w.ready(t, ips[0])
 	for n := 1; n <= len(ips); n += 37 {
-		d.Set(own(l, ips[:n]...))
+		d.set(own(l, ips[:n]...))
 		w.send(t, w.request(ips[0]))
 		w.await(t, l2.ARPReply, ips[0]) // to one request
 		w.ready(t, ips[n-1])
@@ -227,7 +239,9 @@ func TestFilterInKernel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := p.setFilter([]int{l.Index}, spansOf([]uint32{lastBits(tt.own)})); err != nil {
+		input := newFilterInput()
+		input.update(tt.own, true)
+		if err := p.setFilter(input.passList([]int{l.Index}, false)); err != nil {
 			t.Fatal(err)
 		}
 		seen := make(chan l2.Packet, 100)

@@ -29,10 +29,10 @@ func owning(probe l2.ProbeMode) *l2.Machine {
 	m.Set(
 		sampleTime,
 		l2.Desired{
-			VIPs: []l2.VIP{
+			VIPs: l2.VIPsOf([]l2.VIP{
 				{IP: sample4, Interface: sampleLink, Probe: probe},
 				{IP: sample6, Interface: sampleLink, Probe: probe},
-			},
+			}...),
 		},
 	)
 	return m

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,8 +29,11 @@ const (
 // groups holds this node's memberships in the solicited-node groups of its IPv6 VIPs, so that the NIC and switches with
 // MLD snooping forward solicitations to it. VIPs with the same last 24 bits share a group.
 type groups struct {
-	joined  map[group]int // the file descriptor of the socket that holds each membership
-	sockets map[int]int   // the number of memberships of each file descriptor
+	desired l2.Desired     // from the last call of set
+	wanted  map[group]int  // the number of VIPs that need each group
+	pending map[group]bool // the groups that may have to be joined or left
+	joined  map[group]int  // the file descriptor of the socket that holds each membership
+	sockets map[int]int    // the number of memberships of each file descriptor
 }
 
 // group is a multicast group on the interface with this index.
@@ -38,36 +42,19 @@ type group struct {
 	ip    netip.Addr
 }
 
-// solicitedVIPs returns the IPv6 VIPs, once for each interface that must receive solicitations for them: their own, and
-// its shims. A shim is a macvlan of the node, through which Pods with a macvlan on the same NIC reach the node.
-func solicitedVIPs(desired l2.Desired) (vips []l2.VIP) {
-	for _, vip := range desired.VIPs {
-		if vip.IP.Is4() {
-			continue
-		}
-		vips = append(vips, vip)
-		for _, shim := range desired.Shims {
-			if shim.Parent == vip.Interface.Index {
-				vips = append(vips, l2.VIP{IP: vip.IP, Interface: shim.Interface})
-			}
-		}
-	}
-	return vips
-}
-
 // syncGroups keeps this node in the groups of the VIPs that it has last received. When the channel is closed, it leaves
 // all groups and returns.
-func syncGroups(updates <-chan []l2.VIP, log *slog.Logger) {
-	g := groups{joined: map[group]int{}, sockets: map[int]int{}}
-	var vips []l2.VIP
+func syncGroups(updates <-chan l2.Desired, log *slog.Logger) {
+	g := groups{wanted: map[group]int{}, joined: map[group]int{}, sockets: map[int]int{}}
+	var desired l2.Desired
 	var retry <-chan time.Time // nil unless a join has failed
 	delay := joinRetry
 	for open := true; open; {
 		select {
-		case vips, open = <-updates:
+		case desired, open = <-updates:
 		case <-retry:
 		}
-		err := g.set(vips)
+		err := g.set(desired)
 		if err == nil {
 			retry = nil
 			delay = joinRetry
@@ -82,21 +69,62 @@ func syncGroups(updates <-chan []l2.VIP, log *slog.Logger) {
 }
 
 // set joins the groups of the VIPs, and leaves all others. It returns the error of the last join that failed.
-func (g *groups) set(vips []l2.VIP) error {
+func (g *groups) set(desired l2.Desired) error {
+	if !slices.Equal(desired.Shims, g.desired.Shims) {
+		g.countChanges(l2.VIPs{})
+		g.desired.Shims = desired.Shims
+	}
+	g.countChanges(desired.VIPs)
+
 	var lastErr error
-	desired := map[group]bool{}
-	for _, vip := range vips {
-		if vip.IP.Is4() {
-			continue
-		}
-		grp := group{index: vip.Interface.Index, ip: l2.SolicitedNode(vip.IP)}
-		desired[grp] = true
-		if err := g.join(grp); err != nil {
+	pending := g.pending
+	g.pending = nil
+	for grp := range pending { // in any order
+		if g.wanted[grp] == 0 {
+			g.leave(grp)
+		} else if err := g.join(grp); err != nil {
 			lastErr = err
+			g.markPending(grp)
 		}
 	}
-	g.leaveAllExcept(desired)
+	g.closeUnusedSockets()
 	return lastErr
+}
+
+// countChanges updates wanted for new VIPs.
+func (g *groups) countChanges(vips l2.VIPs) {
+	for c := range vips.Since(g.desired.VIPs) {
+		if c.Key.Is6() {
+			g.count(l2.Listed(c.After), +1)
+			g.count(l2.Listed(c.Before), -1)
+		}
+	}
+	g.desired.VIPs = vips
+}
+
+// count adds delta for the group of each VIP, on each interface that must receive solicitations for it: its own, and
+// the shims of that. A shim is a macvlan of the node, through which Pods with a macvlan on the same NIC reach the node.
+func (g *groups) count(vips []l2.VIP, delta int) {
+	for _, vip := range vips {
+		indices := []int{vip.Interface.Index}
+		for _, shim := range g.desired.Shims {
+			if shim.Parent == vip.Interface.Index {
+				indices = append(indices, shim.Interface.Index)
+			}
+		}
+		for _, index := range indices {
+			grp := group{index: index, ip: l2.SolicitedNode(vip.IP)}
+			g.wanted[grp] += delta
+			g.markPending(grp)
+		}
+	}
+}
+
+func (g *groups) markPending(grp group) {
+	if g.pending == nil {
+		g.pending = map[group]bool{}
+	}
+	g.pending[grp] = true
 }
 
 // join joins a group, unless this node is a member already.
@@ -116,15 +144,18 @@ func (g *groups) join(grp group) error {
 	return nil
 }
 
-// leaveAllExcept leaves the groups that are not desired, and closes the sockets that have no membership left.
-func (g *groups) leaveAllExcept(desired map[group]bool) {
-	for grp, fd := range g.joined {
-		if !desired[grp] {
-			_ = grp.setMembership(fd, unix.IPV6_LEAVE_GROUP) // it fails only for a socket that is not a member
-			delete(g.joined, grp)
-			g.sockets[fd]--
-		}
+// leave leaves a group that is no longer wanted, if this node is a member.
+func (g *groups) leave(grp group) {
+	delete(g.wanted, grp)
+	if fd, joined := g.joined[grp]; joined {
+		_ = grp.setMembership(fd, unix.IPV6_LEAVE_GROUP) // it fails only for a socket that is not a member
+		delete(g.joined, grp)
+		g.sockets[fd]--
 	}
+}
+
+// closeUnusedSockets closes the sockets that have no membership left.
+func (g *groups) closeUnusedSockets() {
 	for fd, memberships := range g.sockets {
 		if memberships == 0 {
 			_ = unix.Close(fd)

@@ -38,7 +38,7 @@ func TestManyMulticastGroups(t *testing.T) { //nolint:paralleltest // it lowers 
 		ips = append(ips, netip.MustParseAddr(fmt.Sprintf("2001:db8::aa:%x", i)))
 	}
 	begin := time.Now()
-	d.Set(own(l, ips...))
+	d.set(own(l, ips...))
 	awaitGroups(t, len(ips))
 	t.Logf("joined %d groups in %v", len(ips), time.Since(begin))
 	w := newWire(t, far, ip6)
@@ -52,12 +52,12 @@ func TestManyMulticastGroups(t *testing.T) { //nolint:paralleltest // it lowers 
 	}
 	// Two addresses share a group: it stays until both are gone.
 	twin := netip.MustParseAddr("2001:db8:0:1::aa:0")
-	d.Set(own(l, ips[0], twin))
+	d.set(own(l, ips[0], twin))
 	awaitGroups(t, 1)
-	d.Set(own(l, twin))
+	d.set(own(l, twin))
 	w.ready(t, twin)
 	awaitGroups(t, 1)
-	d.Set(own(l))
+	d.set(own(l))
 	awaitGroups(t, 0)
 }
 
@@ -99,7 +99,7 @@ func failingJoin(t *testing.T, host *netns.NS, name string) (d *Driver, goOn fun
 	run(t, d)
 	goOn = sync.OnceFunc(func() { close(log.goOn) })
 	t.Cleanup(goOn)
-	d.Set(own(localInterface(t, name), vip6))
+	d.set(own(localInterface(t, name), vip6))
 	select {
 	case <-log.written:
 	case <-time.After(netns.Timeout):
@@ -131,7 +131,7 @@ func TestAnnouncedWhileJoining(t *testing.T) {
 	host, far := vethPair(t, "joins0")
 	w := newWire(t, far, arp)
 	d, _ := failingJoin(t, host, "joins0")
-	d.Set(own(localInterface(t, "joins0"), vip4, vip6))
+	d.set(own(localInterface(t, "joins0"), vip4, vip6))
 	if p := w.receiveUnsolicited(t, l2.ARPRequest); p.TargetIP != vip4 {
 		t.Errorf("announced %v, want %v", p.TargetIP, vip4)
 	}

@@ -67,8 +67,8 @@ func localInterface(tb testing.TB, name string) l2.Interface {
 }
 
 // own is the desired state with some addresses on one interface.
-func own(iface l2.Interface, ips ...netip.Addr) l2.Desired {
-	w := l2.Desired{LocalMACs: []l2.MAC{iface.MAC}}
+func own(iface l2.Interface, ips ...netip.Addr) draft {
+	w := draft{Desired: l2.Desired{LocalMACs: []l2.MAC{iface.MAC}}}
 	for _, ip := range ips {
 		w.VIPs = append(w.VIPs, l2.VIP{IP: ip, Interface: iface})
 	}
@@ -280,3 +280,14 @@ const (
 	arp = unix.ETH_P_ARP
 	ip6 = unix.ETH_P_IPV6
 )
+
+// draft is an l2.Desired whose VIPs a test can edit.
+type draft struct {
+	l2.Desired
+	VIPs []l2.VIP
+}
+
+func (d *Driver) set(w draft) {
+	w.Desired.VIPs = l2.VIPsOf(w.VIPs...)
+	d.Set(w.Desired)
+}

@@ -17,7 +17,7 @@ func TestLease(t *testing.T) {
 	t.Parallel()
 	d := New(silent(), slog.New(slog.DiscardHandler))
 	l := l2.Interface{Name: "eth0", Index: 7, MAC: l2.MAC{2, 0, 0, 0, 0, 1}}
-	d.Set(own(l, vip4))
+	d.set(own(l, vip4))
 	q := l2.Packet{
 		Kind: l2.ARPRequest, Src: l2.MAC{2, 0, 0, 0, 0, 9}, Dst: broadcast(),
 		SenderMAC: l2.MAC{2, 0, 0, 0, 0, 9}, SenderIP: far4.Addr(), TargetIP: vip4,

@@ -16,7 +16,9 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/table"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/latest"
 )
@@ -45,25 +47,36 @@ type Ping struct {
 	driver  *Driver
 	changed latest.Signal // wakes up Run
 
-	mu     sync.Mutex   // guards all below
-	ips    []netip.Addr // from the last Set, sorted
-	budget pace.TokenBucket
+	mu         sync.Mutex                  // guards all below
+	ips        table.Map[netip.Addr, bool] // from the last Set
+	ipv4, ipv6 ipspan.Cover                // of ips
+	budget     pace.TokenBucket
 }
 
 // NewPing returns a Ping that does nothing until Run.
 func NewPing(driver *Driver) *Ping {
-	return &Ping{driver: driver, changed: latest.NewSignal(), budget: pace.TokenBucket{Rate: pingRate, Size: pingRate}}
+	return &Ping{
+		driver:  driver,
+		changed: latest.NewSignal(),
+		ipv4:    ipspan.Cover{Limit: maxSpans},
+		ipv6:    ipspan.Cover{Limit: maxSpans},
+		budget:  pace.TokenBucket{Rate: pingRate, Size: pingRate},
+	}
 }
 
 // Set takes all IPs that answer ping while the Driver announces them. It is idempotent, and may be called before Run.
-func (p *Ping) Set(ips []netip.Addr) {
-	sorted := slices.SortedFunc(slices.Values(ips), netip.Addr.Compare)
+func (p *Ping) Set(ips table.Map[netip.Addr, bool]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.Equal(sorted, p.ips) {
-		p.ips = sorted
+	for c := range ips.Since(p.ips) {
+		if c.Key.Is4() {
+			p.ipv4.Update(c.Key, c.After)
+		} else {
+			p.ipv6.Update(c.Key, c.After)
+		}
 		p.changed.Notify()
 	}
+	p.ips = ips
 }
 
 // Run answers until ctx ends. It returns an error if it cannot open a socket or attach its filter.
@@ -116,20 +129,17 @@ func (p *Ping) updateSocket(sockets map[int]*socket, protocol int) error {
 
 // spans returns a few ranges that cover the last 32 bits of the IPs of a protocol. They may cover other IPs too, so
 // answer checks again.
-func (p *Ping) spans(protocol int) []span {
+func (p *Ping) spans(protocol int) []ipspan.Span {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var values []uint32
-	for _, ip := range p.ips {
-		if ip.Is4() == (protocol == unix.ETH_P_IP) {
-			values = append(values, lastBits(ip))
-		}
+	if protocol == unix.ETH_P_IP {
+		return p.ipv4.Spans()
 	}
-	return spansOf(values)
+	return p.ipv6.Spans()
 }
 
 // filterEcho returns a program that passes the echo requests to IPs in the spans that are sent to this host's MAC.
-func filterEcho(protocol int, spans []span) []bpf.Instruction {
+func filterEcho(protocol int, spans []ipspan.Span) []bpf.Instruction {
 	require := func(load bpf.Instruction, value uint32) []bpf.Instruction {
 		return []bpf.Instruction{load, bpf.JumpIf{Cond: bpf.JumpEqual, Val: value, SkipTrue: 1}, bpf.RetConstant{}}
 	}
@@ -172,8 +182,7 @@ func (p *Ping) answer(index int, frame []byte) []byte {
 func (p *Ping) allows(ip netip.Addr) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_, found := slices.BinarySearchFunc(p.ips, ip, netip.Addr.Compare)
-	return found && p.budget.Take(time.Now(), 1)
+	return p.ips.Get(ip) && p.budget.Take(time.Now(), 1)
 }
 
 // announces reports whether the driver answers for an IP with its own MAC on the interface with this index. It is false

@@ -21,6 +21,7 @@ import (
 	netipv6 "golang.org/x/net/ipv6"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/table"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
@@ -40,9 +41,9 @@ func TestPingOnTheWire(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "ping0")
 	d := running(t, silent())
-	d.Set(own(localInterface(t, "ping0"), vip4, vip6))
+	d.set(own(localInterface(t, "ping0"), vip4, vip6))
 	p := NewPing(d)
-	p.Set([]netip.Addr{vip6, vip4})
+	p.Set(table.Of(map[netip.Addr]bool{vip6: true, vip4: true}))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- p.Run(ctx) }()
@@ -102,9 +103,9 @@ func TestPingFiltersRequests(t *testing.T) {
 		desired := own(iface, vip4, unlisted)
 		desired.VIPs = append(desired.VIPs, l2.VIP{IP: proxied, Interface: iface, ProxyFor: otherMAC})
 		d := New(silent(), slog.New(slog.DiscardHandler))
-		d.Set(desired)
+		d.set(desired)
 		p := NewPing(d)
-		p.Set([]netip.Addr{vip4, proxied, foreign})
+		p.Set(table.Of(map[netip.Addr]bool{vip4: true, proxied: true, foreign: true}))
 
 		good := pingFrame(t, far4.Addr(), vip4)
 		changed := func(offset int) []byte {

@@ -38,7 +38,7 @@ func TestSetTakesEffectImmediately(t *testing.T) {
 	})
 	d := running(t, l2.DefaultConfig())
 	l := localInterface(t, "started0")
-	d.Set(own(l, vip4))
+	d.set(own(l, vip4))
 	w4.ready(t, vip4) // the sockets are open
 	var ips []netip.Addr
 	for i := range 100 {
@@ -46,7 +46,7 @@ func TestSetTakesEffectImmediately(t *testing.T) {
 		ip4 := netip.AddrFrom4([4]byte{198, byte(i), 1, 1})
 		ip6 := netip.AddrFrom16([16]byte{0: 0x20, 1: 1, 13: byte(i), 14: 1, 15: 1})
 		ips = append(ips, ip4, ip6)
-		d.Set(own(l, ips...))
+		d.set(own(l, ips...))
 		w4.send(t, w4.request(ip4)) // once
 		w4.await(t, l2.ARPReply, ip4)
 		w6.send(t, w6.solicitation(ip6))

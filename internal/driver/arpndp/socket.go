@@ -30,12 +30,11 @@ const (
 
 // socket receives and sends the packets of one protocol on all interfaces.
 type socket struct {
-	fd         int           // the packet socket that receives
-	protocol   int           // EtherType
-	interfaces []int         // of the attached filter
-	spans      []span        // of the attached filter
-	stop       int           // eventfd that ends serve
-	done       chan struct{} // closed when serve has ended
+	fd       int           // the packet socket that receives
+	protocol int           // EtherType
+	passing  *passList     // of the attached filter
+	stop     int           // eventfd that ends serve
+	done     chan struct{} // closed when serve has ended
 
 	mu sync.Mutex // guards senders
 	// senders holds a send-only socket per interface index. So an interface that queues packets without sending them,
@@ -67,7 +66,7 @@ func newPacketSocket() (int, error) {
 
 // prepare attaches the initial filter, binds the socket to its protocol, and creates the eventfd.
 func (s *socket) prepare() error {
-	if err := s.setFilter(nil, []span{}); err != nil {
+	if err := s.setFilter(&passList{}); err != nil {
 		return err
 	}
 	// After a takeover, all clients send requests at the same time. A smaller buffer still works, so ignore errors.
@@ -85,18 +84,16 @@ func networkOrder(protocol int) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, uint16(protocol)))
 }
 
-// setFilter makes the kernel pass only packets from these interfaces that are unicast replies, link probes of other
-// speakers, or about an IP in the spans, which are ranges that cover the VIPs.
-func (s *socket) setFilter(interfaces []int, spans []span) error {
-	if s.spans != nil && slices.Equal(s.spans, spans) && slices.Equal(s.interfaces, interfaces) {
+// setFilter makes the kernel pass only the packets on a list, which must not change afterwards.
+func (s *socket) setFilter(l *passList) error {
+	if s.passing != nil && s.passing.equal(l) {
 		return nil
 	}
-	program, err := assemble(s.protocol, interfaces, spans)
+	program, err := assemble(s.protocol, l)
 	if err != nil {
 		return err
 	}
-	s.interfaces = interfaces
-	s.spans = spans
+	s.passing = l
 	return s.attach(program)
 }
 

@@ -28,7 +28,7 @@ func TestAnswersOnTheWire(t *testing.T) {
 		l = localInterface(t, name)
 		a = newWire(t, far, arp)
 		n = newWire(t, far, ip6)
-		d.Set(own(l, vip4, vip6))
+		d.set(own(l, vip4, vip6))
 		a.ready(t, vip4)
 		n.ready(t, vip6)
 		return l, a, n

@@ -20,7 +20,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/health"
+	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/table"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/latest"
 )
@@ -43,7 +45,7 @@ type TapConfig struct {
 	// MACs are the node's own addresses. A SYN counts if it is sent to one of them, or to the NIC on which it arrives.
 	// There may be at most 253, which is how far a filter can jump.
 	MACs []l2.MAC
-	VIPs []netip.Addr
+	VIPs table.Map[netip.Addr, bool]
 }
 
 // Tap reads the SYNs of clients, with packet sockets whose filters run in the kernel. Package health takes a
@@ -59,6 +61,8 @@ type Tap struct {
 	// The rest belongs to the goroutine of Run.
 	sockets map[int]*tapSocket // by the index of the NIC
 	readers sync.WaitGroup
+	vips    table.Map[netip.Addr, bool] // of the last configuration
+	cover   ipspan.Cover                // of vips
 }
 
 // tapSocket is a packet socket with its current filter.
@@ -69,7 +73,12 @@ type tapSocket struct {
 
 // NewTap returns a Tap. It does nothing until Run.
 func NewTap(log *slog.Logger) *Tap {
-	return &Tap{log: log, configs: latest.New[TapConfig](), sockets: map[int]*tapSocket{}}
+	return &Tap{
+		log:     log,
+		configs: latest.New[TapConfig](),
+		sockets: map[int]*tapSocket{},
+		cover:   ipspan.Cover{Limit: maxSpans},
+	}
 }
 
 // Set replaces the desired state, which the caller must not modify afterwards. It does not block.
@@ -100,9 +109,13 @@ func (t *Tap) Run(ctx context.Context) error {
 
 // apply opens, changes and closes sockets. One that cannot be opened is tried again with the next configuration.
 func (t *Tap) apply(cfg TapConfig) {
+	for c := range cfg.VIPs.Since(t.vips) {
+		t.cover.Update(c.Key, c.After)
+	}
+	t.vips = cfg.VIPs
 	wanted := map[int][]bpf.RawInstruction{}
-	if len(cfg.VIPs) > 0 {
-		filter := tapFilter(cfg.VIPs, cfg.MACs)
+	if cfg.VIPs.Len() > 0 {
+		filter := tapFilter(t.cover.Spans(), cfg.MACs)
 		for _, nic := range cfg.NICs {
 			wanted[nic] = filter
 		}

@@ -22,7 +22,7 @@ import (
 func BenchmarkTapCost(b *testing.B) {
 	vip := netip.MustParseAddr("198.51.100.2")
 	node, client, server := forwardedConnection(b, vip)
-	cfg := TapConfig{NICs: []int{node.Link(b, "eth0").Attrs().Index}, VIPs: []netip.Addr{vip}}
+	cfg := TapConfig{NICs: []int{node.Link(b, "eth0").Attrs().Index}, VIPs: only(vip)}
 	for _, bb := range []struct {
 		name     string
 		from, to net.Conn

@@ -20,7 +20,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/health"
+	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/table"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
@@ -50,7 +52,7 @@ func newTapFixture(t *testing.T, subnet netip.Prefix) *tapFixture {
 
 func (b *tapFixture) set(t *testing.T) {
 	t.Helper()
-	cfg := TapConfig{NICs: []int{b.server.Link(t, "eth0").Attrs().Index}, VIPs: []netip.Addr{b.vip}}
+	cfg := TapConfig{NICs: []int{b.server.Link(t, "eth0").Attrs().Index}, VIPs: only(b.vip)}
 	b.server.Do(t, func() error {
 		b.tap.apply(cfg)
 		return nil
@@ -168,7 +170,7 @@ func TestTapIgnoresFramesForOtherHosts(t *testing.T) {
 				}
 				nic := b.server.Link(t, tt.tapped).Attrs().Index
 				b.server.Do(t, func() error {
-					b.tap.apply(TapConfig{NICs: []int{nic}, MACs: tt.macs, VIPs: []netip.Addr{b.vip}})
+					b.tap.apply(TapConfig{NICs: []int{nic}, MACs: tt.macs, VIPs: only(b.vip)})
 					return nil
 				})
 				var seen []health.SYN
@@ -233,14 +235,21 @@ func TestTapUnderFlood(t *testing.T) {
 	})
 }
 
-func TestRangesOfManyVIPs(t *testing.T) {
+func only(vip netip.Addr) table.Map[netip.Addr, bool] {
+	return table.Of(map[netip.Addr]bool{vip: true})
+}
+
+func TestSpansOfManyVIPs(t *testing.T) {
 	t.Parallel()
-	var vips []netip.Addr
+	vips := map[netip.Addr]bool{}
 	for i := range 10_000 {
-		vips = append(vips, netip.AddrFrom4([4]byte{10, byte(i / 100), byte(i % 100), 1}))
+		vips[netip.AddrFrom4([4]byte{10, byte(i / 100), byte(i % 100), 1})] = true
 	}
-	ranges := rangesOf(vips)
-	if want := (addrRange{first: 0x0a000001, last: 0x0a006301}); len(ranges) != 100 || ranges[0] != want {
-		t.Errorf("%d ranges, of which the first is %x", len(ranges), ranges[0])
+	tap := NewTap(nil)
+	tap.apply(TapConfig{VIPs: table.Of(vips)})
+	spans := tap.cover.Spans()
+	bridgesWideGap := func(s ipspan.Span) bool { return s.Low>>16 != s.High>>16 }
+	if len(spans) != maxSpans || slices.ContainsFunc(spans, bridgesWideGap) {
+		t.Errorf("%d spans: %x", len(spans), spans)
 	}
 }

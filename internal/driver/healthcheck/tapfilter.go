@@ -7,22 +7,22 @@ package healthcheck
 import (
 	"encoding/binary"
 	"net"
-	"net/netip"
 	"slices"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
-// maxRanges bounds the size of a filter, which the kernel limits with net.core.optmem_max.
-const maxRanges = 128
+// maxSpans bounds the size of a filter, which the kernel limits with net.core.optmem_max.
+const maxSpans = 128
 
-// tapFilter returns a classic BPF program that passes the headers of incoming SYNs for VIPs. It compares only the last
-// 32 bits of an IP, and joins ranges of VIPs if there are very many, so it may pass the SYNs for other IPs too.
-func tapFilter(vips []netip.Addr, macs []l2.MAC) []bpf.RawInstruction {
+// tapFilter returns a classic BPF program that passes the headers of incoming SYNs for IPs in the spans, which cover
+// the VIPs. It may pass the SYNs for other IPs too.
+func tapFilter(spans []ipspan.Span, macs []l2.MAC) []bpf.RawInstruction {
 	// The offsets of the last 32 bits of the destination IP.
 	const (
 		ipv4Offset = tcpip.IPv4SourceOffset + net.IPv4len
@@ -61,10 +61,10 @@ func tapFilter(vips []netip.Addr, macs []l2.MAC) []bpf.RawInstruction {
 	}, ipv4, ipv6, onlySYN, onlyForThisNode(macs))
 
 	program = append(program, bpf.LoadScratch{Dst: bpf.RegA, N: 0})
-	for _, r := range rangesOf(vips) {
+	for _, s := range spans {
 		program = append(program,
-			bpf.JumpIf{Cond: bpf.JumpLessThan, Val: r.first, SkipTrue: 2},
-			bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: r.last, SkipTrue: 1},
+			bpf.JumpIf{Cond: bpf.JumpLessThan, Val: s.Low, SkipTrue: 2},
+			bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: s.High, SkipTrue: 1},
 			bpf.RetConstant{Val: maxHeaders},
 		)
 	}
@@ -96,30 +96,4 @@ func onlyForThisNode(macs []l2.MAC) []bpf.Instruction {
 		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: suffix, SkipTrue: uint8(len(macs) - i)})
 	}
 	return append(program, bpf.RetConstant{Val: 0})
-}
-
-// addrRange is a range of the last 32 bits of IPs, with both ends included.
-type addrRange struct{ first, last uint32 }
-
-// rangesOf returns at most maxRanges ranges that cover some IPs. It closes the smallest gaps between them first.
-func rangesOf(ips []netip.Addr) (ranges []addrRange) {
-	words := make([]uint32, len(ips))
-	for i, ip := range ips {
-		bytes := ip.As16()
-		words[i] = binary.BigEndian.Uint32(bytes[net.IPv6len-net.IPv4len:])
-	}
-	slices.Sort(words)
-	for maxGap := uint64(1); ; maxGap *= 2 {
-		ranges = ranges[:0]
-		for i, word := range words {
-			if i > 0 && uint64(word-words[i-1]) <= maxGap {
-				ranges[len(ranges)-1].last = word
-			} else {
-				ranges = append(ranges, addrRange{first: word, last: word})
-			}
-		}
-		if len(ranges) <= maxRanges {
-			return ranges
-		}
-	}
 }

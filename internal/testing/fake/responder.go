@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/table"
 )
 
 // Responder is a failover.Responder that announces its VIPs at once. No other host answers its probes.
@@ -23,42 +22,46 @@ type Responder struct {
 func (r *Responder) Set(w l2.Desired) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	for c := range w.VIPs.Since(r.desired.VIPs) {
+		r.status.VIPs = r.status.VIPs.With(c.Key, announced(l2.Listed(c.After), r.status.VIPs.Get(c.Key)))
+	}
 	r.desired = w
 }
 
-// State implements failover.Responder.
-func (r *Responder) State() (s l2.State) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, a := range r.desired.VIPs {
-		if len(s.Addresses) == 0 || s.Addresses[len(s.Addresses)-1].IP != a.IP {
-			s.Addresses = append(s.Addresses, l2.VIPState{IP: a.IP})
-		}
-		last := &s.Addresses[len(s.Addresses)-1]
-		last.Interfaces = append(last.Interfaces, a.Interface.Name)
+// announced returns the status of an IP that is announced on all its interfaces. That is old if nothing has changed.
+func announced(vips []l2.VIP, old *l2.VIPStatus) *l2.VIPStatus {
+	if len(vips) == 0 {
+		return nil
 	}
-	return s
+	status := &l2.VIPStatus{IP: vips[0].IP}
+	for _, vip := range vips {
+		status.Interfaces = append(status.Interfaces, vip.Interface.Name)
+	}
+	if old != nil && slices.Equal(old.Interfaces, status.Interfaces) {
+		return old
+	}
+	return status
 }
 
 // Status implements failover.Responder.
 func (r *Responder) Status() l2.Status {
-	vips := map[netip.Addr]*l2.VIPStatus{}
-	for _, vip := range r.State().Addresses {
-		vips[vip.IP] = &l2.VIPStatus{IP: vip.IP, Interfaces: vip.Interfaces}
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	equal := func(a, b *l2.VIPStatus) bool { return slices.Equal(a.Interfaces, b.Interfaces) }
-	r.status.VIPs = r.status.VIPs.Like(table.Of(vips), equal)
 	return r.status
+}
+
+// State implements failover.Responder.
+func (r *Responder) State() (s l2.State) {
+	for ip, vip := range r.Status().VIPs.All() {
+		s.Addresses = append(s.Addresses, l2.VIPState{IP: ip, Interfaces: vip.Interfaces})
+	}
+	return s
 }
 
 // Interfaces returns the names of the interfaces on which the node answers for a VIP.
 func (r *Responder) Interfaces(ip netip.Addr) []string {
-	for _, a := range r.State().Addresses {
-		if a.IP == ip {
-			return a.Interfaces
-		}
+	if vip := r.Status().VIPs.Get(ip); vip != nil {
+		return vip.Interfaces
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ package sim
 
 import (
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -65,8 +66,8 @@ func (c *Cluster) Groups() []announce.Group { return slices.Clone(c.groups) }
 // SetGroups replaces the VIP groups in the API server.
 func (c *Cluster) SetGroups(groups ...announce.Group) {
 	c.noteChange("the Services change")
-	c.groups = slices.SortedFunc(slices.Values(groups), func(a, b announce.Group) int { return a.Key.Compare(b.Key) })
-	c.distributePlans()
+	byKey := func(a, b announce.Group) int { return a.Key.Compare(b.Key) }
+	c.storeGroups(slices.SortedFunc(slices.Values(groups), byKey))
 }
 
 // SetAPIReachable sets whether a node can reach the API server, provided that its port on the LAN works.
@@ -100,9 +101,16 @@ func (c *Cluster) runController() {
 		}
 	}
 	if changed {
-		c.groups = groups
-		c.distributePlans()
+		c.storeGroups(groups)
 	}
+}
+
+// storeGroups stores sorted groups, and distributes them. As in a speaker's plan, an unchanged group keeps its pointer.
+func (c *Cluster) storeGroups(groups []announce.Group) {
+	c.groups = groups
+	equal := func(a, b *announce.Group) bool { return reflect.DeepEqual(a, b) }
+	c.groupTable = c.groupTable.Like(election.GroupsOf(groups...), equal)
+	c.distributePlans()
 }
 
 // distributePlans gives each speaker its current plan after a random delay.
@@ -122,7 +130,7 @@ func (c *Cluster) deliverPlan(n *node) {
 		return
 	}
 	plan := election.Plan{
-		Groups:   c.groups,
+		Groups:   c.groupTable,
 		Nodes:    c.sortedNames,
 		Speakers: make(map[model.NodeName]netip.AddrPort, len(c.nodes)),
 		NodeIPs:  c.nodeIPs,
@@ -137,5 +145,5 @@ func (c *Cluster) deliverPlan(n *node) {
 		}
 	}
 	c.step(n, func(m *election.Machine) { m.SetPlan(plan) })
-	c.planGate(n, plan.Groups)
+	c.planGate(n, c.groups)
 }

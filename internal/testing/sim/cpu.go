@@ -81,7 +81,7 @@ func (s *speaker) stepCost(ready *election.Ready) time.Duration {
 	}
 	cost := costPerStep + time.Duration(s.election.Work())*costPerWork + time.Duration(claims)*costPerClaim
 	if ready.Responder != nil {
-		cost += time.Duration(len(ready.Responder.VIPs)) * costPerAnswer
+		cost += time.Duration(ready.Responder.VIPs.Len()) * costPerAnswer
 	}
 	return cost
 }

@@ -113,7 +113,7 @@ func (f *fingerprint) responder(d *l2.Desired) {
 	f.flags(d.ReceiveAll)
 	f.macs(d.PeerMACs...)
 	f.indexes(d.ProbeInterfaces...)
-	for _, v := range d.VIPs {
+	for v := range d.AllVIPs {
 		f.ips(v.IP)
 		f.macs(v.ProxyFor, v.ProxyWhileProbing)
 		f.numbers(uint64(v.Interface.Index), uint64(v.Probe), v.Generation)

@@ -150,6 +150,7 @@ type Cluster struct {
 	segments    []segment                     // indexed by Segment
 
 	groups        []announce.Group     // in the API server, sorted by key
+	groupTable    election.Groups      // the same groups
 	allCandidates []announce.Candidate // one for each node; groups share the slice
 
 	everAnswered map[netip.Addr][]*node // the nodes that have ever answered for a VIP; only with Config.Large

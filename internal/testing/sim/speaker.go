@@ -143,7 +143,7 @@ func (s *speaker) stepElection(now time.Time, in input) election.Ready {
 	s.routine = s.routine[:0]
 	in(s.election)
 	if s.election.NeedsResponderState() {
-		s.election.SetResponderState(s.responder.State())
+		s.election.SetResponderState(s.responder.Status())
 	}
 	return s.election.Ready()
 }
@@ -194,7 +194,7 @@ func (c *Cluster) configureResponder(n *node, desired *l2.Desired) {
 	if !c.cfg.Large {
 		return
 	}
-	for _, vip := range desired.VIPs {
+	for vip := range desired.AllVIPs {
 		if !slices.Contains(c.everAnswered[vip.IP], n) {
 			c.everAnswered[vip.IP] = append(c.everAnswered[vip.IP], n)
 		}
