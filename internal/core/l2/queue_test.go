@@ -66,6 +66,7 @@ func TestDifferencesEqualFullPass(t *testing.T) {
 	ips := []netip.Addr{ip4, ip4.Next(), ip4.Next().Next(), ip6, ip6.Next()}
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 0))
+		cfg.Defend = time.Duration(seed%2) * time.Second // a defence would activate each claimed VIP
 		m := New(cfg)
 		now := start
 		var d Desired
