@@ -42,10 +42,11 @@ func (l *ledger) claimed(ip netip.Addr) bool {
 // A listed IP is still handed out before a claimed one. Otherwise a tenant could list all free IPs of a pool, and force
 // Herald to give away the IPs that it remembers for other tenants' deleted Services.
 func (l *ledger) lowestUnclaimed(s *space) (netip.Addr, bool) {
-	if ip, ok := s.lowest(&s.unlisted, func(ip netip.Addr) bool { return l.listed[ip] || l.claimed(ip) }); ok {
+	listedOrClaimed := func(ip netip.Addr) bool { return l.listed[ip] || l.claimed(ip) }
+	if ip, ok := s.lowest(&s.unlisted, &l.omitted, listedOrClaimed); ok {
 		return ip, true
 	}
-	return s.lowest(&s.unclaimed, l.claimed)
+	return s.lowest(&s.unclaimed, &l.omitted, l.claimed)
 }
 
 // longestFree returns the claimed IP that has been free for longest, or the zero Addr if none is free. All claims must
@@ -55,6 +56,7 @@ func (l *ledger) longestFree(s *space) netip.Addr {
 		return netip.Addr{}
 	}
 	if !s.claimedSorted {
+		l.claimOmitted()
 		slices.SortFunc(s.claimed, func(a, b netip.Addr) int {
 			return cmp.Or(l.claimedSince[a].Compare(l.claimedSince[b]), a.Compare(b))
 		})
@@ -67,4 +69,15 @@ func (l *ledger) longestFree(s *space) netip.Addr {
 		s.claimed = s.claimed[1:]
 	}
 	return netip.Addr{}
+}
+
+// claimOmitted notes the claims of the memos that the snapshot omits. Their order matters only in a pool that has no
+// unclaimed IP, so most plans can do without them.
+func (l *ledger) claimOmitted() {
+	for memo := range l.omitted.memos.Values() {
+		for _, ip := range memo.Addresses {
+			l.claim(ip, memo.Freed)
+		}
+	}
+	l.omitted.memos = model.Memos{}
 }

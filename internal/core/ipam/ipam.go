@@ -16,6 +16,8 @@
 //
 // Pools are never enumerated. The cost depends on the number of IPs in use, so a /64 costs no more than a /28.
 //
+// A running controller uses an Allocator, which makes the same decisions but plans only what may have changed.
+//
 // # Terms
 //
 //	admits     a pool or reservation admits a Service if its selectors or lists of names match the Service

@@ -28,6 +28,8 @@ type ledger struct {
 	listed map[netip.Addr]bool
 	// hosts maps the IPs that belong to nodes to those nodes.
 	hosts map[netip.Addr][]model.NodeName
+
+	omitted omitted
 }
 
 // slot is an IP or a pending DHCP lease, with the Services that have it.
@@ -87,7 +89,9 @@ func (l *ledger) slotOf(r resource) *slot {
 }
 
 // taken reports whether a Service has ip, or a reservation holds it.
-func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.reserved[ip] != nil }
+func (l *ledger) taken(ip netip.Addr) bool {
+	return l.slots[ip] != nil || l.reserved[ip] != nil || l.omitted.used.has(ip)
+}
 
 // reservedForOthers reports whether ip is held by a reservation that does not admit svc.
 func (l *ledger) reservedForOthers(ip netip.Addr, svc *service) bool {

@@ -12,8 +12,10 @@ import (
 
 // Plan decides the allocation of every Service in the snapshot. It never fails, it depends
 // on nothing but s, and it does not modify s.
-func Plan(s model.Snapshot) Result {
-	p := newPlanner(s)
+func Plan(s model.Snapshot) Result { return newPlanner(s).plan(&s) }
+
+// plan makes both passes over the snapshot that p was made for.
+func (p *planner) plan(s *model.Snapshot) Result {
 	p.rememberFormerUsers(s.Remembered)
 	p.rememberRestored()
 	p.keepAll()

@@ -42,8 +42,8 @@ type cursor struct {
 // full reports whether every IP is used or reserved.
 func (s *space) full() bool { return s.used+s.reserved >= s.total }
 
-// lowest advances c to the lowest IP for which taken is false, and returns that IP.
-func (s *space) lowest(c *cursor, taken func(netip.Addr) bool) (netip.Addr, bool) {
+// lowest advances c to the lowest IP that is not omitted and for which taken is false, and returns that IP.
+func (s *space) lowest(c *cursor, o *omitted, taken func(netip.Addr) bool) (netip.Addr, bool) {
 	if s.full() {
 		return netip.Addr{}, false
 	}
@@ -52,12 +52,11 @@ func (s *space) lowest(c *cursor, taken func(netip.Addr) bool) (netip.Addr, bool
 		if !c.next.IsValid() {
 			c.next = r.From
 		}
-		for c.next.IsValid() && c.next.Compare(r.To) <= 0 {
+		for c.next = o.skip(c.next); c.next.IsValid() && c.next.Compare(r.To) <= 0; c.next = o.skip(c.next.Next()) {
 			skipped := s.skipBuggy && buggy(c.next)
 			if !skipped && !taken(c.next) {
 				return c.next, true
 			}
-			c.next = c.next.Next()
 		}
 		*c = cursor{index: c.index + 1}
 	}

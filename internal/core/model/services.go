@@ -13,6 +13,9 @@ import (
 // configuration, so that it can tell which have changed.
 type Services = table.Map[ServiceKey, *Service]
 
+// Memos is a table of the remembered IPs of Services.
+type Memos = table.Map[ServiceKey, *Remembered]
+
 // CompareAge orders Services as in a Snapshot: the older first.
 func (s *Service) CompareAge(other *Service) int {
 	return cmp.Or(s.Created.Compare(other.Created), s.Key.Compare(other.Key))
