@@ -74,6 +74,8 @@ type Journal struct {
 	inFlight []Entry
 
 	remembered []Memo
+	// rememberedText is the encoding of remembered, or empty if it has not been encoded yet. Each commit writes it.
+	rememberedText string
 	// rememberedDirty means that remembered has changed since it was last stored.
 	rememberedDirty bool
 }
@@ -141,6 +143,7 @@ func (j *Journal) Remembered() []Memo { return j.remembered }
 // SetRemembered replaces the memos that later leaders find. It makes no request: the next Commit stores them.
 func (j *Journal) SetRemembered(memos []Memo) {
 	j.remembered = memos
+	j.rememberedText = ""
 	j.rememberedDirty = true
 }
 
@@ -151,13 +154,16 @@ func (j *Journal) store(ctx context.Context, added []Entry) error {
 		if err := j.fetch(ctx); err != nil {
 			return err
 		}
+		if j.rememberedText == "" {
+			j.rememberedText = encode(j.remembered)
+		}
 		inFlight := merge(j.inFlight, added)
 		obj := j.cached.DeepCopy()
 		obj.BinaryData = nil
 		obj.Data = map[string]string{
 			keyHolder:     j.holder,
 			keyWrites:     encode(inFlight),
-			keyRemembered: encode(j.remembered),
+			keyRemembered: j.rememberedText,
 		}
 		err := j.put(ctx, obj)
 		if err == nil {
@@ -214,6 +220,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 			"configMap", j.name.String(), "error", err)
 	}
 	j.remembered = memos
+	j.rememberedText = ""
 	j.inFlight = nil
 	for _, e := range entries {
 		problems := slices.Concat(validation.IsDNS1123Label(e.Namespace), validation.IsDNS1123Label(e.Name))
