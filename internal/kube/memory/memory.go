@@ -5,14 +5,12 @@
 package memory
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -40,10 +38,11 @@ type Memory struct {
 	window time.Duration
 	store  Store
 
-	// memos is nil until it has been loaded from the store.
-	memos map[model.ServiceKey]journal.Memo
-	// previous are the Services that had IPs in the previous reconcile.
-	previous []holder
+	// loaded means that memos includes those of the store.
+	loaded bool
+	memos  model.Memos
+	// services are those of the previous reconcile.
+	services snapshot.Table[*corev1.Service]
 }
 
 // New returns a Memory that keeps IPs for the length of the window. The zero Memory keeps none.
@@ -51,41 +50,49 @@ func New(window time.Duration, store Store) *Memory {
 	return &Memory{window: window, store: store}
 }
 
-// holder is a copy of the fields that Memory needs from a Service with IPs. A pointer to the Service would prevent the
-// entire list that contains it from being garbage-collected.
-type holder struct {
-	key         model.ServiceKey
-	uid         types.UID
-	serviceType corev1.ServiceType
-	status      corev1.LoadBalancerStatus
-}
-
-// Update notes which Services were deleted since the previous call, and returns all that is remembered, sorted by key.
-func (m *Memory) Update(services []*corev1.Service, now time.Time) []model.Remembered {
+// Track notes which Services were deleted since the previous call, and returns all that is remembered.
+func (m *Memory) Track(services snapshot.Table[*corev1.Service], now time.Time) model.Memos {
 	if m.window <= 0 {
-		return nil
+		return model.Memos{}
 	}
-	if m.memos == nil {
+	if !m.loaded {
 		m.load()
 	}
-	added := m.addDeleted(services, now)
-	m.prune(services, now)
+	m.removeExpired(now)
+	added := false
+	for c := range services.Since(m.services) {
+		if c.Before != nil && isGone(c.Before, c.After) && m.addDeleted(c.Before, now) {
+			added = true
+		}
+		if c.After != nil {
+			m.removeRecreated(c.After)
+		}
+	}
+	m.services = services
 	if added {
 		m.save()
 	}
-	var remembered []model.Remembered
-	for _, memo := range m.oldestFirst() {
-		memo.Freed = memo.Until.Add(-m.window)
-		remembered = append(remembered, memo.Remembered)
+	return m.memos
+}
+
+// Update is Track with lists. The result is sorted by key.
+func (m *Memory) Update(services []*corev1.Service, now time.Time) (remembered []model.Remembered) {
+	for memo := range m.Track(snapshot.Relisted(m.services, services), now).Values() {
+		remembered = append(remembered, *memo)
 	}
-	slices.SortStableFunc(remembered, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
 	return remembered
 }
 
+// until returns when a memo expires.
+func (m *Memory) until(memo *model.Remembered) time.Time { return memo.Freed.Add(m.window) }
+
 // oldestFirst returns all memos.
-func (m *Memory) oldestFirst() []journal.Memo {
-	return slices.SortedFunc(maps.Values(m.memos), func(a, b journal.Memo) int {
-		return cmp.Or(a.Until.Compare(b.Until), a.Key.Compare(b.Key))
+func (m *Memory) oldestFirst() []*model.Remembered {
+	return slices.SortedFunc(m.memos.Values(), func(a, b *model.Remembered) int {
+		if order := a.Freed.Compare(b.Freed); order != 0 {
+			return order
+		}
+		return a.Key.Compare(b.Key)
 	})
 }
 
@@ -104,7 +111,7 @@ func (m *Memory) save() {
 			counts[memo.Key.Namespace]--
 			continue
 		}
-		kept = append(kept, memo)
+		kept = append(kept, journal.Memo{Remembered: *memo, Until: m.until(memo)})
 	}
 	m.store.SetRemembered(kept[max(0, len(kept)-maxStoredMemos):])
 }
@@ -125,17 +132,21 @@ func fairShare(demands []int, capacity int) int {
 
 // load adopts the memos of the previous leader.
 func (m *Memory) load() {
-	m.memos = map[model.ServiceKey]journal.Memo{}
-	for _, memo := range m.store.Remembered() {
-		m.memos[memo.Key] = memo
+	m.loaded = true
+	for _, stored := range m.store.Remembered() {
+		memo := stored.Remembered
+		memo.Freed = stored.Until.Add(-m.window)
+		m.memos = m.memos.With(memo.Key, &memo)
 	}
 }
 
-func (m *Memory) newMemo(r model.Remembered, now time.Time) journal.Memo {
-	return journal.Memo{Remembered: r, Until: now.Add(m.window).UTC().Truncate(time.Millisecond)}
+// add stores a memo about IPs that have just been freed.
+func (m *Memory) add(memo model.Remembered, now time.Time) {
+	memo.Freed = now.UTC().Truncate(time.Millisecond)
+	m.memos = m.memos.With(memo.Key, &memo)
 }
 
-// Follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after Update
+// Follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after Track
 // and before the plan is applied, so that the memos are stored before the IPs are revoked.
 func (m *Memory) Follow(services []model.Service, plan *ipam.Result, now time.Time) {
 	clearsIPs := func(d ipam.Decision) bool { return len(d.Cleared) > 0 }
@@ -158,68 +169,64 @@ func (m *Memory) Follow(services []model.Service, plan *ipam.Result, now time.Ti
 // addDisplaced appends an IP to the memo of a Service. Earlier IPs stay in front, so that the Service prefers its
 // original IP even after two mistyped ranges in a row.
 func (m *Memory) addDisplaced(key model.ServiceKey, ip netip.Addr, now time.Time) {
-	ips := slices.Clone(m.memos[key].Addresses)
+	var ips []netip.Addr
+	if earlier := m.memos.Get(key); earlier != nil {
+		ips = slices.Clone(earlier.Addresses)
+	}
 	if len(ips) < model.MaxRequestedIPs && !slices.Contains(ips, ip) {
 		ips = append(ips, ip)
 	}
-	m.memos[key] = m.newMemo(model.Remembered{Key: key, Addresses: ips, Displaced: true}, now)
+	m.add(model.Remembered{Key: key, Addresses: ips, Displaced: true}, now)
 }
 
-// addDeleted adds a memo for each Service with IPs that was deleted, or is no longer of type LoadBalancer. It reports
-// whether there were any.
-func (m *Memory) addDeleted(services []*corev1.Service, now time.Time) (added bool) {
-	currentType := make(map[types.UID]corev1.ServiceType, len(services))
-	for _, svc := range services {
-		currentType[svc.UID] = svc.Spec.Type
-	}
-	for _, svc := range m.previous {
-		if t, exists := currentType[svc.uid]; exists && t == svc.serviceType {
-			continue
-		}
-		ips := snapshot.IngressIPs(svc.status)
-		if len(ips) == 0 {
-			continue
-		}
-		if earlier := m.memos[svc.key]; earlier.Displaced && now.Before(earlier.Until) {
-			// Users recreate a Service to get back what an edit took, so those IPs stay in front.
-			ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(earlier.Addresses, ip) })
-			ips = slices.Concat(earlier.Addresses, ips)
-		}
-		m.memos[svc.key] = m.newMemo(model.Remembered{Key: svc.key, Addresses: ips}, now)
-		added = true
-	}
-	m.previous = m.previous[:0]
-	for _, svc := range services {
-		if status := svc.Status.LoadBalancer; len(status.Ingress) > 0 {
-			m.previous = append(m.previous,
-				holder{key: keyOf(svc), uid: svc.UID, serviceType: svc.Spec.Type, status: status})
-		}
-	}
-	return added
+// isGone reports whether a Service was deleted, or has changed its type. after may be nil, or a recreated Service.
+func isGone(before, after *corev1.Service) bool {
+	return after == nil || after.UID != before.UID || after.Spec.Type != before.Spec.Type
 }
 
-// prune removes the memos that have expired, and those of recreated Services that have an IP again.
-func (m *Memory) prune(services []*corev1.Service, now time.Time) {
-	maps.DeleteFunc(m.memos, func(_ model.ServiceKey, memo journal.Memo) bool { return !now.Before(memo.Until) })
-	if len(m.memos) == 0 {
-		return
+// addDeleted adds a memo for a Service that is gone, and reports whether it had any IPs to remember.
+func (m *Memory) addDeleted(svc *corev1.Service, now time.Time) bool {
+	ips := snapshot.Assigned(svc)
+	if len(ips) == 0 {
+		return false
 	}
-	for _, svc := range services {
-		if len(svc.Status.LoadBalancer.Ingress) > 0 && !m.memos[keyOf(svc)].Displaced {
-			delete(m.memos, keyOf(svc))
+	key := snapshot.NameOf(svc)
+	if earlier := m.memos.Get(key); earlier != nil && earlier.Displaced {
+		// Users recreate a Service to get back what an edit took, so those IPs stay in front.
+		ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(earlier.Addresses, ip) })
+		ips = slices.Concat(earlier.Addresses, ips)
+	}
+	m.add(model.Remembered{Key: key, Addresses: ips}, now)
+	return true
+}
+
+// removeRecreated removes the memo of a deleted Service if it exists and has an IP again.
+func (m *Memory) removeRecreated(svc *corev1.Service) {
+	key := snapshot.NameOf(svc)
+	if memo := m.memos.Get(key); memo != nil && !memo.Displaced && len(svc.Status.LoadBalancer.Ingress) > 0 {
+		m.memos = m.memos.With(key, nil)
+	}
+}
+
+func (m *Memory) removeExpired(now time.Time) {
+	cutoff := now.Add(-m.window)
+	for key, memo := range m.memos.All() {
+		if !memo.Freed.After(cutoff) {
+			m.memos = m.memos.With(key, nil)
 		}
 	}
 }
 
 // NextExpiry returns how long it is until the next memo expires, or 0 if there is none.
 func (m *Memory) NextExpiry(now time.Time) time.Duration {
-	all := m.oldestFirst()
-	if len(all) == 0 {
+	var oldest *model.Remembered
+	for memo := range m.memos.Values() {
+		if oldest == nil || memo.Freed.Before(oldest.Freed) {
+			oldest = memo
+		}
+	}
+	if oldest == nil {
 		return 0
 	}
-	return all[0].Until.Sub(now)
-}
-
-func keyOf(svc *corev1.Service) model.ServiceKey {
-	return model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}
+	return m.until(oldest).Sub(now)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/journal"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // fakeStore is a store in memory.
@@ -207,7 +208,7 @@ func TestChurnDoesNotEvictOtherNamespaces(t *testing.T) {
 	}
 	m.Update(churn, now)
 	m.Update(nil, now.Add(time.Minute))
-	if oldest := s.list[0].Key; oldest != keyOf(victim) {
-		t.Errorf("the oldest stored memo is that of %s, want %s", oldest, keyOf(victim))
+	if oldest := s.list[0].Key; oldest != snapshot.NameOf(victim) {
+		t.Errorf("the oldest stored memo is that of %s, want %s", oldest, snapshot.NameOf(victim))
 	}
 }

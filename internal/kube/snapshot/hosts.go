@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -149,6 +150,11 @@ func (r Record) predatesNodes(ip netip.Addr) bool {
 // HostConditionType returns the type of the condition which records that an IP belongs to a node.
 func HostConditionType(ip netip.Addr, host model.NodeName) string {
 	return IPName(ip) + "." + api.ConditionPrefixHost + string(host)
+}
+
+// isHostCondition reports whether the type of a condition may be a result of HostConditionType.
+func isHostCondition(c metav1.Condition) bool {
+	return strings.Contains(c.Type, "."+api.ConditionPrefixHost)
 }
 
 // addHost adds the node that a condition type names, if the type is a result of HostConditionType. The caller has split

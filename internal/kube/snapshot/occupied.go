@@ -22,14 +22,8 @@ import (
 // It also returns the pool IPs that Services merely list in spec.externalIPs. A podCIDR counts as neither, because the
 // CNI may ignore it; see checkPodCIDRs.
 func occupied(o Objects, s *model.Snapshot, opt Options) ([]model.Occupied, []model.Listing) {
-	var ranges netipx.IPSetBuilder
-	for i := range s.Pools {
-		for _, r := range s.Pools[i].Ranges {
-			ranges.AddRange(netipx.IPRangeFrom(r.From, r.To))
-		}
-	}
-	pooled, err := ranges.IPSet()
-	if err != nil || len(pooled.Ranges()) == 0 {
+	pooled := pooledIPs(s.Pools)
+	if len(pooled.Ranges()) == 0 {
 		return nil, nil
 	}
 	x := occupants{pooled: pooled, byIP: map[netip.Addr]*model.Occupied{}}
@@ -45,6 +39,21 @@ func occupied(o Objects, s *model.Snapshot, opt Options) ([]model.Occupied, []mo
 	}
 	slices.SortFunc(out, func(a, b model.Occupied) int { return a.IP.Compare(b.IP) })
 	return out, x.listings(o.Services)
+}
+
+// pooledIPs returns the IPs in the ranges of all pools.
+func pooledIPs(pools []model.Pool) *netipx.IPSet {
+	var ranges netipx.IPSetBuilder
+	for i := range pools {
+		for _, r := range pools[i].Ranges {
+			ranges.AddRange(netipx.IPRangeFrom(r.From, r.To))
+		}
+	}
+	pooled, err := ranges.IPSet()
+	if err != nil {
+		return &netipx.IPSet{}
+	}
+	return pooled
 }
 
 // occupants collects who uses IPs of pools.

@@ -149,7 +149,7 @@ func poolWrite(
 	if i := slices.IndexFunc(opt.Pools, func(p model.Pool) bool { return p.Name == pool.Name }); i >= 0 {
 		desired = withSources(desired, &opt.Pools[i])
 	}
-	sourcesChanged := len(mergePatch(jsonFields(pool.Status), jsonFields(desired))) > 0
+	_, sourcesChanged := statusPatch(pool, pool.Status, desired)
 
 	desired.Conditions = slices.Clone(pool.Status.Conditions)
 	why := validity(problems, occupiedRemark(usage.Occupied))

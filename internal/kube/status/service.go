@@ -337,8 +337,8 @@ func clearedEvents(d *ipam.Decision) []Event {
 // release returns the write that removes Herald's annotations and conditions from a Service that is no longer of type
 // LoadBalancer, and whether it is needed. The API server itself clears status.loadBalancer.
 func release(svc *corev1.Service) (Write, bool) {
-	if svc.Spec.Type == corev1.ServiceTypeLoadBalancer || len(svc.Annotations)+len(svc.Status.Conditions) == 0 {
-		return Write{}, false // true for most Services of a cluster, in every reconcile
+	if svc.Spec.Type == corev1.ServiceTypeLoadBalancer || needsNoWrite(svc) {
+		return Write{}, false
 	}
 	next := editableCopy(svc)
 	next.Status.Conditions = slices.DeleteFunc(next.Status.Conditions, OwnCondition)

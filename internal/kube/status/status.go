@@ -93,6 +93,9 @@ func warning(why, message string) Event {
 // statusPatch returns the write that changes the status of one of Herald's custom resources from current to desired,
 // and whether the two differ.
 func statusPatch(obj snapshot.Object, current, desired any) (Write, bool) {
+	if reflect.DeepEqual(current, desired) { // the usual case, and much cheaper than encoding both
+		return Write{}, false
+	}
 	after := jsonFields(desired)
 	changes := mergePatch(jsonFields(current), after)
 	if len(changes) == 0 {
