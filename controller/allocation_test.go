@@ -7,13 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -36,13 +39,24 @@ func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 // fakeCluster is the cluster of a test: what is read, and what was written.
 type fakeCluster struct {
+	client   client.Client // lists objs
 	objs     snapshot.Objects
-	err      error    // of each list
-	written  []string // kind and name
+	tables   snapshot.Tables // of the last read
+	err      error           // of each list
+	written  []string        // kind and name
 	outcome  kube.Outcome
 	steps    []string // other requests
 	inFlight []status.InFlight
 	fail     map[string]error
+}
+
+func (f *fakeCluster) Read(ctx context.Context, kinds []client.Object) (snapshot.Objects, snapshot.Tables, error) {
+	objs, err := kube.Read(ctx, f.client, kinds)
+	if err != nil {
+		return snapshot.Objects{}, snapshot.Tables{}, err
+	}
+	objs, f.tables = f.tables.TakeFrom(objs)
+	return objs, f.tables, nil
 }
 
 func (f *fakeCluster) CatchUp(context.Context, []client.Object) error { return f.step("catch up") }
@@ -82,17 +96,34 @@ func (s *memoStore) Remembered() []journal.Memo        { return s.list }
 func (s *memoStore) SetRemembered(list []journal.Memo) { s.list = list }
 
 func newController(f *fakeCluster) *allocationReconciler {
+	f.client = &fakeCache{objs: &f.objs, listError: func(client.ObjectList) error { return f.err }}
+	metrics := telemetry.NewControllerMetrics(nil)
+	fullPlans := kube.NewFullPlans("allocation", metrics.Client, discard())
 	return &allocationReconciler{
-		client:  &fakeCache{objs: &f.objs, listError: func(client.ObjectList) error { return f.err }},
-		opts:    Options{Options: snapshot.Options{Namespace: ns}},
-		log:     discard(),
-		metrics: telemetry.NewControllerMetrics(nil),
-		cache:   f,
-		writer:  f,
-		guard:   &guard{definitions: &fakeDefinitions{}},
-		memory:  &memory.Memory{},
-		audit:   newAuditLog(discard()),
+		opts:          Options{Options: snapshot.Options{Namespace: ns}},
+		log:           discard(),
+		metrics:       metrics,
+		cache:         f,
+		writer:        f,
+		guard:         &guard{definitions: &fakeDefinitions{}},
+		memory:        &memory.Memory{},
+		audit:         newAuditLog(discard()),
+		fullPlans:     fullPlans,
+		pageRequested: fullPlans.Request,
 	}
+}
+
+// inputOf returns what a reconcile reads from a cache with these objects.
+func inputOf(objs snapshot.Objects, frozenPools ...string) allocationInput {
+	objs, tables := snapshot.Tables{}.TakeFrom(objs)
+	return allocationInput{objs: objs, services: tables.Services, frozenPools: frozenPools}
+}
+
+// usersOf counts the pools that Services have IPs from.
+func usersOf(services ...*corev1.Service) *poolUsers {
+	users := &poolUsers{}
+	users.update(snapshot.Relisted(serviceTable{}, services), snapshot.Options{})
+	return users
 }
 
 func pool(name string) *v1beta1.IPAddressPool {
@@ -126,10 +157,10 @@ func TestWriteInFlightKeepsItsIP(t *testing.T) {
 	stuck.UID = "1"
 	second := []netip.Addr{netip.MustParseAddr("192.0.2.1")}
 	f := &fakeCluster{inFlight: []status.InFlight{{Key: keyOf(stuck), UID: stuck.UID, Version: "1", Addresses: second}}}
-	writes, _ := newController(f).plan(snapshot.Objects{
+	writes, _ := newController(f).plan(inputOf(snapshot.Objects{
 		Pools:    []*v1beta1.IPAddressPool{pool("main")},
 		Services: []*corev1.Service{stuck, service("web", "")},
-	}, nil)
+	}))
 	var got []string
 	for _, w := range writes {
 		if w.ChangesIPs {
@@ -138,6 +169,24 @@ func TestWriteInFlightKeepsItsIP(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"stuck [192.0.2.1]", "web [192.0.2.0]"}, got); diff != "" {
 		t.Errorf("assignments (-want +got):\n%s", diff)
+	}
+}
+
+func TestReconcileAvoidsTheAPIServers(t *testing.T) {
+	t.Parallel()
+	name := kube.APIServerEndpoints()
+	c := newController(&fakeCluster{objs: snapshot.Objects{
+		Pools: []*v1beta1.IPAddressPool{pool("main")},
+		EndpointSlices: []*discoveryv1.EndpointSlice{{
+			ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name},
+			Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.0"}}},
+		}},
+	}})
+	if _, err := reconcileOnce(t, c); err != nil {
+		t.Fatal(err)
+	}
+	if occupied := c.metrics.Pools.Get()[0].Occupied; len(occupied) != 1 || occupied[0].By != "the API server" {
+		t.Errorf("occupied IPs: %v, want that of the API server", occupied)
 	}
 }
 
@@ -155,8 +204,8 @@ func TestReconcilePlansAndWrites(t *testing.T) {
 		t.Error("a leader is ready before its first plan")
 	}
 	again, err := reconcileOnce(t, c)
-	if again != 0 || err != nil {
-		t.Errorf("reconcile: again in %v, error %v", again, err)
+	if again < 8*time.Minute || err != nil {
+		t.Errorf("reconcile: again in %v, error %v; want only the next full plan", again, err)
 	}
 	if diff := cmp.Diff([]string{"web", "main", "controller"}, f.take()); diff != "" {
 		t.Errorf("written (-want +got):\n%s", diff)
@@ -305,10 +354,7 @@ func TestGuard(t *testing.T) {
 			t.Parallel()
 			// It has not just gone: see TestGuardWaitsForFurtherDeletions.
 			g := &guard{definitions: &tt.answer, existing: sets.New("main")}
-			frozen, again, err := g.check(t.Context(), snapshot.Objects{
-				Pools:    tt.pools,
-				Services: []*corev1.Service{tt.service},
-			}, now)
+			frozen, again, err := g.check(t.Context(), tt.pools, usersOf(tt.service), now)
 			if diff := cmp.Diff(tt.frozen, frozen); diff != "" {
 				t.Errorf("frozen (-want +got):\n%s", diff)
 			}
@@ -325,7 +371,7 @@ func TestGuardIgnoresForgedPoolNames(t *testing.T) {
 	without := service("none", "x")
 	without.Status.LoadBalancer.Ingress = nil
 	services := []*corev1.Service{service("many", "a,b,c,d"), without}
-	if diff := cmp.Diff(sets.New("a", "b"), missingPools(services, sets.New("main"))); diff != "" {
+	if diff := cmp.Diff(sets.New("a", "b"), usersOf(services...).missing(sets.New("main"))); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
 	}
 }
@@ -336,10 +382,8 @@ func TestGuardIgnoresChangingAnnotation(t *testing.T) {
 	g := &guard{definitions: &fakeDefinitions{}}
 	now := time.Now()
 	for _, name := range []string{"main", "forged-1", "forged-2"} {
-		frozen, _, err := g.check(t.Context(), snapshot.Objects{
-			Pools:    []*v1beta1.IPAddressPool{pool("main")},
-			Services: []*corev1.Service{service("web", name)},
-		}, now)
+		pools := []*v1beta1.IPAddressPool{pool("main")}
+		frozen, _, err := g.check(t.Context(), pools, usersOf(service("web", name)), now)
 		if err != nil || len(frozen) > 0 {
 			t.Errorf("annotation %q: frozen pools %v, error %v; want none", name, frozen, err)
 		}
@@ -396,7 +440,7 @@ func TestGuardWaitsForFurtherDeletions(t *testing.T) {
 				for _, n := range s.pools {
 					objs.Pools = append(objs.Pools, pool(string(n)))
 				}
-				frozen, again, err := g.check(t.Context(), objs, now)
+				frozen, again, err := g.check(t.Context(), objs.Pools, usersOf(objs.Services...), now)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -464,7 +508,7 @@ func TestGuardInFirstMinute(t *testing.T) {
 		}
 		var frozen []string
 		for _, at := range []time.Duration{-deletionGrace, -deletionGrace, 0} {
-			frozen, _, _ = g.check(t.Context(), objs, now.Add(at))
+			frozen, _, _ = g.check(t.Context(), objs.Pools, usersOf(objs.Services...), now.Add(at))
 			objs.Pools = objs.Pools[:1]
 		}
 		if len(frozen) != want {
@@ -478,8 +522,26 @@ func TestEachIPCanHaveAMissingPool(t *testing.T) {
 	svc := service("web", "")
 	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "198.51.100.1"}, {IP: "203.0.113.1"}}
 	svc.Annotations = map[string]string{api.AnnotationAllocatedFromPool: "a,b,c,forged"}
-	missing := missingPools([]*corev1.Service{svc}, sets.New("a", "b"))
+	missing := usersOf(svc).missing(sets.New("a", "b"))
 	if len(missing) != 1 || !missing.Has("c") {
 		t.Errorf("missing pools: %v, want c", missing)
+	}
+}
+
+// The counters that follow each change equal those that are counted from nothing.
+func TestPoolUsersFollowChanges(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(1, 0))
+	var users poolUsers
+	var services serviceTable
+	for step := range 500 {
+		for range random.IntN(3) {
+			svc := service(fmt.Sprint("web", random.IntN(5)), []string{"", "a", "b", "a,c"}[random.IntN(4)])
+			services = services.With(keyOf(svc), []*corev1.Service{svc, svc, nil}[random.IntN(3)])
+		}
+		users.update(services, snapshot.Options{})
+		if diff := cmp.Diff(usersOf(slices.Collect(services.Values())...).counts, users.counts); diff != "" {
+			t.Fatalf("step %d (-recounted +followed):\n%s", step, diff)
+		}
 	}
 }

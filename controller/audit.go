@@ -32,6 +32,8 @@ type auditLog struct {
 	log *slog.Logger
 
 	mu sync.Mutex // guards the fields below, because writes succeed concurrently
+	// services are those that observe has seen last.
+	services serviceTable
 	// logged has the IPs of each Service according to the log.
 	logged map[serviceID][]netip.Addr
 	// revoking has the IPs that the last plan takes away, and why.
@@ -49,42 +51,36 @@ func idOf(obj snapshot.Object) serviceID {
 }
 
 func newAuditLog(log *slog.Logger) *auditLog {
-	return &auditLog{log: log.With(telemetry.KeyComponent, telemetry.ComponentAudit)}
+	return &auditLog{
+		log:    log.With(telemetry.KeyComponent, telemetry.ComponentAudit),
+		logged: map[serviceID][]netip.Addr{},
+	}
 }
 
 // observe logs the differences between the cluster and the log, releases first. A new leader logs all existing IPs.
-func (a *auditLog) observe(services []*corev1.Service, opts snapshot.Options) {
+func (a *auditLog) observe(services serviceTable, opts snapshot.Options) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	current := make(map[serviceID][]netip.Addr, len(a.logged))
-	var changed []serviceID
-	for _, svc := range services {
-		if !opts.Serves(svc) {
-			continue
+	var changed []*corev1.Service
+	for c := range services.Since(a.services) {
+		served := c.After != nil && opts.Serves(c.After)
+		if c.Before != nil && (!served || c.Before.UID != c.After.UID) {
+			a.logReleases(idOf(c.Before), nil, auditRemoved)
+			delete(a.logged, idOf(c.Before))
 		}
-		id := idOf(svc)
-		current[id] = snapshot.Assigned(svc)
-		if !slices.Equal(current[id], a.logged[id]) {
-			changed = append(changed, id)
-		}
-	}
-	var removed []serviceID
-	for id := range a.logged {
-		if _, exists := current[id]; !exists {
-			removed = append(removed, id)
+		if served && !slices.Equal(snapshot.Assigned(c.After), a.logged[idOf(c.After)]) {
+			changed = append(changed, c.After)
 		}
 	}
-	slices.SortFunc(removed, func(x, y serviceID) int { return x.key.Compare(y.key) })
-	for _, id := range removed {
-		a.logReleases(id, nil, auditRemoved)
+	a.services = services
+	for _, svc := range changed {
+		a.logReleases(idOf(svc), snapshot.Assigned(svc), auditStatusChanged)
 	}
-	for _, id := range changed {
-		a.logReleases(id, current[id], auditStatusChanged)
+	for _, svc := range changed {
+		ips := snapshot.Assigned(svc)
+		a.logAllocations(idOf(svc), ips, auditFound)
+		a.logged[idOf(svc)] = ips
 	}
-	for _, id := range changed {
-		a.logAllocations(id, current[id], auditFound)
-	}
-	a.logged = current
 }
 
 // follow makes the writes of a plan log their IPs as soon as they succeed: a Service may be deleted again before

@@ -4,6 +4,7 @@ package controller
 
 import (
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ func TestAuditLog(t *testing.T) {
 	}
 	expect := func(step string, svc *corev1.Service, want ...string) {
 		t.Helper()
-		audit.observe([]*corev1.Service{svc}, snapshot.Options{})
+		audit.observe(serviceTable{}.With(keyOf(svc), svc), snapshot.Options{})
 		if diff := cmp.Diff(strings.Join(want, "\n"), strings.TrimSpace(out.String())); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", step, diff)
 		}
@@ -70,4 +71,27 @@ func TestAuditLog(t *testing.T) {
 	foreign := web("c", "192.0.2.3")
 	foreign.Spec.LoadBalancerClass = new("other")
 	expect("another class", foreign)
+}
+
+// An audit log that follows each change knows the same IPs as that of a new leader.
+func TestAuditLogFollowsChanges(t *testing.T) {
+	t.Parallel()
+	c := newHostedCluster(1)
+	audit := newAuditLog(discard())
+	var services serviceTable
+	known := func(a *auditLog) map[serviceID][]netip.Addr {
+		a.observe(services, snapshot.Options{})
+		withIPs := maps.Clone(a.logged)
+		maps.DeleteFunc(withIPs, func(_ serviceID, ips []netip.Addr) bool { return len(ips) == 0 })
+		return withIPs
+	}
+	for step := range 1000 {
+		for range c.IntN(4) {
+			c.edit()
+		}
+		services = snapshot.Relisted(services, c.objs.Services)
+		if want, got := known(newAuditLog(discard())), known(audit); !maps.EqualFunc(want, got, slices.Equal) {
+			t.Fatalf("step %d: logged %v, want %v", step, got, want)
+		}
+	}
 }

@@ -47,6 +47,9 @@ func (c *contest) isForeign(ip netip.Addr) bool { return !c.own[ip] }
 // ends, or 0 if there is none.
 func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.Duration) {
 	maps.DeleteFunc(cs.byID, func(_ uint64, c *contest) bool { return now.Sub(c.pausedUntil) > contestMemory })
+	if len(cs.byID) == 0 {
+		cs.byID = nil // a loop over a map that was once large stays slow
+	}
 	for i := range services {
 		svc := &services[i]
 		c := cs.byID[svc.ID]

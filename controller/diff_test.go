@@ -90,7 +90,7 @@ func (c cacheWithScheme) Scheme() *runtime.Scheme { return c.scheme }
 func newEditedCluster(t *testing.T, scheme *runtime.Scheme, seed uint64) *editedCluster {
 	c := &editedCluster{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0))}
 	c.controller = newController(&c.fakeCluster)
-	c.controller.client = cacheWithScheme{&fakeCache{objs: &c.objs}, scheme}
+	c.client = cacheWithScheme{&fakeCache{objs: &c.objs}, scheme}
 	c.controller.writer = c
 	c.controller.memory = memory.New(memoryWindow, &memoStore{})
 	for _, name := range []string{"a", "b"} {

@@ -13,9 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -36,13 +34,6 @@ type fakeCache struct {
 }
 
 func (*fakeCache) Scheme() *runtime.Scheme { return kube.NewScheme() }
-
-func (c *fakeCache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
-	if key == kube.APIServerEndpoints() {
-		return apierrors.NewNotFound(schema.GroupResource{}, key.Name)
-	}
-	return c.Client.Get(ctx, key, obj, opts...)
-}
 
 // List copies the first field of the snapshot that has objects of the list's type.
 func (c *fakeCache) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
@@ -94,7 +85,7 @@ func TestAllocationNeedsNoReports(t *testing.T) {
 		Services: []*corev1.Service{service("web", "")},
 	}}
 	r := newController(f)
-	r.client = &fakeCache{objs: &f.objs, listError: func(list client.ObjectList) error {
+	f.client = &fakeCache{objs: &f.objs, listError: func(list client.ObjectList) error {
 		switch list.(type) {
 		case *v1beta1.ServiceL2StatusList, *v1alpha1.BGPSessionList:
 			return &kube.NotSyncedError{Missing: []string{"a report"}}

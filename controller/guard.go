@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -58,10 +59,11 @@ type definitions interface {
 // nothing may be changed.
 func (g *guard) check(
 	ctx context.Context,
-	objs snapshot.Objects,
+	pools []*v1beta1.IPAddressPool,
+	users *poolUsers,
 	now time.Time,
 ) (frozen []string, requeueAfter time.Duration, err error) {
-	g.observe(objs, now)
+	g.observe(pools, users, now)
 	if len(g.missing) == 0 {
 		return nil, 0, nil
 	}
@@ -83,14 +85,14 @@ func (g *guard) check(
 }
 
 // observe records which pools exist and which are missing, and restarts deletionGrace if one has gone.
-func (g *guard) observe(objs snapshot.Objects, now time.Time) {
+func (g *guard) observe(pools []*v1beta1.IPAddressPool, users *poolUsers, now time.Time) {
 	existing := sets.New[string]()
 	created := map[string]time.Time{}
-	for _, pool := range objs.Pools {
+	for _, pool := range pools {
 		existing.Insert(pool.Name)
 		created[pool.Name] = pool.CreationTimestamp.Time
 	}
-	missing := missingPools(objs.Services, existing)
+	missing := users.missing(existing)
 	for name := range missing {
 		created[name] = g.created[name]
 	}
@@ -107,27 +109,50 @@ func (g *guard) observe(objs snapshot.Objects, now time.Time) {
 	g.missing = missing
 }
 
-// missingPools returns the pools that Services have IPs from, but that do not exist. If no pool exists at all, it
-// returns none, because the planner revokes no IPs in that case.
-//
-// The pool names come from an annotation that tenants can edit. To bound the work, only about as many names are read as
-// the Service has IPs.
-func missingPools(services []*corev1.Service, existing sets.Set[string]) sets.Set[string] {
-	missing := sets.New[string]()
-	if len(existing) == 0 {
-		return missing
+// poolUsers counts the Services that have IPs from each pool. It ignores those of other load balancers, which have
+// other pools. The zero value has seen no Services.
+type poolUsers struct {
+	services serviceTable
+	counts   map[string]int // by the name of the pool; never 0
+}
+
+// update takes the current Services.
+func (u *poolUsers) update(services serviceTable, opts snapshot.Options) {
+	if u.counts == nil {
+		u.counts = map[string]int{}
 	}
-	for _, svc := range services {
-		if len(svc.Status.LoadBalancer.Ingress) == 0 {
-			continue
+	for c := range services.Since(u.services) {
+		for _, name := range poolsOf(c.After, opts) {
+			u.counts[name]++
 		}
-		pools := snapshot.AllocatedPools(svc)
-		limit := max(len(svc.Status.LoadBalancer.Ingress), 2) // a dual-stack Service may just have lost one IP
-		for _, name := range pools[:min(len(pools), limit)] {
-			if !existing.Has(name) {
-				missing.Insert(name)
+		for _, name := range poolsOf(c.Before, opts) {
+			u.counts[name]--
+			if u.counts[name] == 0 {
+				delete(u.counts, name)
 			}
 		}
 	}
-	return missing
+	u.services = services
+}
+
+// missing returns the pools that Services have IPs from, but that do not exist. If no pool exists at all, it returns
+// none, because the planner revokes no IPs in that case.
+func (u *poolUsers) missing(existing sets.Set[string]) sets.Set[string] {
+	if len(existing) == 0 {
+		return sets.New[string]()
+	}
+	return sets.KeySet(u.counts).Difference(existing)
+}
+
+// poolsOf returns the pools that a Service has IPs from. It returns none if svc is nil, or Herald does not serve it.
+//
+// The pool names come from an annotation that tenants can edit. To bound the work, only about as many names are read as
+// the Service has IPs.
+func poolsOf(svc *corev1.Service, opts snapshot.Options) []string {
+	if svc == nil || !opts.Serves(svc) || len(svc.Status.LoadBalancer.Ingress) == 0 {
+		return nil
+	}
+	pools := snapshot.AllocatedPools(svc)
+	limit := max(len(svc.Status.LoadBalancer.Ingress), 2) // a dual-stack Service may just have lost one IP
+	return pools[:min(len(pools), limit)]
 }

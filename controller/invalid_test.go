@@ -406,7 +406,7 @@ func (c *servingCluster) objects() (o snapshot.Objects) {
 // reconcile applies the controller's writes until there are none. justDeleted are pools in their grace period.
 func (c *servingCluster) reconcile(justDeleted ...string) {
 	for range 5 {
-		writes, _ := newController(&fakeCluster{}).plan(c.objects(), justDeleted)
+		writes, _ := newController(&fakeCluster{}).plan(inputOf(c.objects(), justDeleted...))
 		if len(writes) == 0 {
 			return
 		}

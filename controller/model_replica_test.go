@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
@@ -107,6 +108,9 @@ type replica struct {
 	deletions    map[string]deletion // observed or inherited
 	toPersist    map[string]deletion // the deletions that the next journal commit stores
 
+	tables  snapshot.Tables
+	planner controller.Planner
+
 	leading  bool // it believes that it is the leader
 	journal  *journal.Journal
 	store    *journalStore
@@ -125,6 +129,7 @@ const maxInFlight = 16
 // newReplica returns a newly started replica with synced caches.
 func newReplica(name string, w *world) *replica {
 	r := &replica{name: name, backoff: map[string]int{}}
+	r.planner = controller.NewPlanner(snapshot.Options{Namespace: heraldNamespace})
 	r.store = &journalStore{world: w, keyPrefix: "shared "}
 	if w.privateJournals {
 		r.store.keyPrefix = fmt.Sprint("start ", w.starts, " ")
@@ -209,7 +214,10 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	states := r.states.read()
 	r.recordDeletions(w, b.services)
 	objs := b.objects(states)
-	b.remembered = controller.WithInFlight(r.memory.Update(objs.Services, w.now), open, w.now)
+	var config snapshot.Objects
+	config, r.tables = r.tables.TakeFrom(objs)
+	var writes []status.Write
+	writes, b.remembered = r.planner.Plan(config, r.tables, r.memory.Track(r.tables.Services, w.now), open, w.now)
 	b.deletions = r.knownDeletions(b.services)
 	snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: heraldNamespace})
 	snap.Remembered = b.remembered
@@ -228,8 +236,7 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	w.checkQuotas(b.oracle)
 	w.checkRecreated(b.oracle)
 	opt := status.ControllerOptions{Namespace: heraldNamespace, Now: w.now, InFlight: open, Pools: snap.Pools}
-	writes := status.Controller(objs, b.plan, problems, opt)
-	for _, write := range writes {
+	for _, write := range w.checkWrites(writes, status.Controller(objs, b.plan, problems, opt)) {
 		id := objectID(&write)
 		if r.backoff[id] > 0 {
 			r.backoff[id]--
@@ -247,6 +254,19 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	for i := range r.pending {
 		w.patchedFrom[string(r.pending[i].Patch)] = b
 	}
+}
+
+// checkWrites fails unless the controller's writes are those of the full plan, and returns them. It returns the latter
+// if a mutation has hidden something from the full plan.
+func (w *world) checkWrites(writes, full []status.Write) []status.Write {
+	if w.forgetDeleted || w.ignoreQuotas ||
+		w.ignoreReservations || w.ignoreReservationStatus || w.ignoreReservationSelectors {
+		return full
+	}
+	if want, got := controller.DescribeWrites(full), controller.DescribeWrites(writes); !slices.Equal(want, got) {
+		w.fail("the writes differ from those of the full plan (-full +planner):\n%s", cmp.Diff(want, got))
+	}
+	return writes
 }
 
 // mutateSnapshot removes the inputs that the active mutations hide from the planner.

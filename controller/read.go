@@ -3,18 +3,15 @@
 package controller
 
 import (
-	"context"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // pollInterval is the time between two reads of an object that the controller does not watch.
@@ -42,23 +39,4 @@ func readinessKinds() []client.Object {
 // allKinds returns allocationKinds plus the EndpointSlices and the speakers' status objects.
 func allKinds() []client.Object {
 	return append(readinessKinds(), &v1beta1.ServiceL2Status{}, &v1alpha1.BGPSession{})
-}
-
-// readSnapshot reads the given kinds from the cache, and the endpoints of the API servers. After an error nothing may
-// be changed. The objects are shared, and must not be modified.
-func readSnapshot(ctx context.Context, c client.Client, kinds []client.Object) (snapshot.Objects, error) {
-	objs, err := kube.Read(ctx, c, kinds)
-	if err != nil {
-		return snapshot.Objects{}, err
-	}
-	apiServers := &discoveryv1.EndpointSlice{}
-	err = c.Get(ctx, kube.APIServerEndpoints(), apiServers)
-	if apierrors.IsNotFound(err) {
-		return objs, nil
-	}
-	if err != nil {
-		return snapshot.Objects{}, err
-	}
-	objs.APIServers = []*discoveryv1.EndpointSlice{apiServers}
-	return objs, nil
 }

@@ -4,9 +4,6 @@ package controller
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"reflect"
-	"slices"
 	"testing"
 	"time"
 
@@ -21,9 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 // converged returns a cluster of n fully allocated Services.
@@ -77,42 +72,6 @@ func converged(n int) snapshot.Objects {
 	return o
 }
 
-// BenchmarkReconcile measures a reconcile with one new Service among many, excluding cache reads and API writes.
-func BenchmarkReconcile(b *testing.B) {
-	for _, n := range []int{5_000, 10_000} {
-		for _, gone := range []int{0, 2_000} {
-			b.Run(fmt.Sprintf("services=%d/gone=%d", n, gone), func(b *testing.B) { benchmarkReconcile(b, n, gone) })
-		}
-	}
-}
-
-func benchmarkReconcile(b *testing.B, n, gone int) {
-	objs := converged(n + gone)
-	m := memory.New(time.Hour, &memoStore{})
-	now := time.Unix(1_800_000_000, 0)
-	m.Update(objs.Services, now)
-	objs.Services = objs.Services[:n]
-	old := objs.Services[n/2]
-	b.ReportAllocs()
-	for b.Loop() {
-		fresh := old.DeepCopy()
-		fresh.Status = corev1.ServiceStatus{}
-		fresh.Annotations = nil
-		objs.Services = slices.Clone(objs.Services)
-		objs.Services[n/2] = fresh
-		remembered := m.Update(objs.Services, now)
-		snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: "metallb-system"})
-		snap.Remembered = remembered
-		plan := ipam.Plan(snap)
-		if writes := status.Controller(objs, plan, problems, status.ControllerOptions{
-			Namespace: "metallb-system",
-			Now:       now,
-		}); len(writes) > 3 || len(writes) == 0 {
-			b.Fatalf("%d writes for one new Service", len(writes))
-		}
-	}
-}
-
 // announced returns a cluster of n Services that three nodes announce with ARP, and whose conditions are up to date.
 func announced(tb testing.TB, n int) snapshot.Objects {
 	tb.Helper()
@@ -154,32 +113,4 @@ func announced(tb testing.TB, n int) snapshot.Objects {
 		})
 	}
 	return o
-}
-
-// BenchmarkOneChange measures the allocation after one of 4,000 Services has changed, excluding cache reads.
-func BenchmarkOneChange(b *testing.B) {
-	opts := Options{Options: snapshot.Options{Namespace: "metallb-system"}}
-	measure := func(b *testing.B, objs snapshot.Objects, reconcile func() []status.Write) {
-		b.Helper()
-		b.ReportAllocs()
-		for b.Loop() {
-			rand.Shuffle(len(objs.Services), reflect.Swapper(objs.Services)) // a cache has no order
-			objs.Services[0] = objs.Services[0].DeepCopy()
-			if writes := reconcile(); len(writes) > 3 {
-				b.Fatalf("%d writes, such as %s", len(writes), writes[0].Patch)
-			}
-		}
-	}
-	b.Run("allocation", func(b *testing.B) {
-		objs := announced(b, 4_000)
-		objs.EndpointSlices = nil
-		r := newController(&fakeCluster{})
-		r.opts = opts
-		r.memory = memory.New(time.Hour, &memoStore{})
-		measure(b, objs, func() []status.Write {
-			frozen, _, _ := r.checkMissingPools(b.Context(), objs)
-			writes, _ := r.plan(objs, frozen)
-			return writes
-		})
-	})
 }

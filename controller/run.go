@@ -69,6 +69,8 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		log:     log,
 		metrics: telemetry.NewControllerMetrics(objects.Stale),
 	}
+	r.allocationPlans = kube.NewFullPlans("allocation", r.metrics.Client, log)
+	r.announcementPlans = kube.NewFullPlans("announcements", r.metrics.Client, log)
 	allocation := r.newAllocationReconciler(resign)
 	chart := r.newChartObjectReconciler(fromChart, &allocation.reading)
 	for _, reconciler := range append(r.newOtherReconcilers(), chart, allocation) {
@@ -134,6 +136,14 @@ type replica struct {
 	opts    Options
 	log     *slog.Logger
 	metrics *telemetry.Metrics
+
+	allocationPlans, announcementPlans *kube.FullPlans
+}
+
+// requestFullPlans makes both reconcilers check their bookkeeping against a full plan.
+func (r *replica) requestFullPlans() {
+	r.allocationPlans.Request()
+	r.announcementPlans.Request()
 }
 
 // newAllocationReconciler returns the main reconciler. It calls resign if another replica has taken over the journal,
@@ -141,7 +151,6 @@ type replica struct {
 func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *allocationReconciler {
 	allocations := journal.New(r.mgr.GetClient(), r.opts.Namespace, holderIdentity(), r.log)
 	return &allocationReconciler{
-		client:  r.mgr.GetClient(),
 		cache:   r.cache,
 		writer:  r.newWriter(api.EventSourceController, allocations),
 		opts:    r.opts,
@@ -151,6 +160,9 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 		memory:  memory.New(r.opts.RememberAddresses, allocations),
 		audit:   newAuditLog(r.log),
 		resign:  resign,
+
+		fullPlans:     r.allocationPlans,
+		pageRequested: r.requestFullPlans,
 	}
 }
 
@@ -176,7 +188,7 @@ func (r *replica) newOtherReconcilers() []reconciler {
 			events:     r.recorderFor(api.EventSourceController),
 			opts:       r.opts,
 			metrics:    r.metrics,
-			fullPlans:  kube.NewFullPlans("announcements", r.metrics.Client, r.log),
+			fullPlans:  r.announcementPlans,
 			rewordings: newRewordingBudget(),
 		},
 		&sweepReconciler{
