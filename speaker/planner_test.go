@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -22,7 +23,9 @@ func TestElectionPlanHasNodeIPs(t *testing.T) {
 		{Name: "external", ExternalAddresses: external},
 		{Name: "none"},
 	}
-	got := electionPlan(&planned{snapshot: &model.Snapshot{Nodes: nodes}}).NodeIPs
+	var in engineInput
+	in.update(&announce.Units{Config: &model.Snapshot{Nodes: nodes}}, false)
+	got := in.nodeIPs
 	want := map[model.NodeName]netip.Addr{"dual": ip("2001:db8::1"), "external": ip("203.0.113.1")}
 	if !maps.Equal(got, want) {
 		t.Errorf("NodeIPs = %v, want %v", got, want)
