@@ -147,6 +147,7 @@ summarize skipped
 for name in scenarios k3s; do
 	[[ $* == *$name* ]] || continue
 	grep -o '\(VOID RUN\|REPLACED LAB\): [^\]*' "$logs/$name.json" | sort || true
+	echo "scenarios whose full plans were checked: $(grep -c 'checked the full plans of [1-9]' "$logs/$name.json" || true)"
 	echo "void runs: $(grep -c 'VOID RUN: ' "$logs/$name.json" || true)"
 done
 echo "time: $((SECONDS / 60)) min $((SECONDS % 60)) s: ${times#, }"

@@ -26,7 +26,9 @@
 // failover from that of Kubernetes. Herald runs with a relaxed dead interval, so that a one-second stall of the host
 // does not move a VIP. Strict scenarios use the default interval or a shorter one, and run alone.
 //
-// During every scenario, a checker watches the LAN for two owners of one VIP, and the LAN is captured. When a scenario
-// fails, the captures, all logs, the last plans and all objects are kept. Their directory is printed, with the
-// command that runs the scenario again.
+// During every scenario, a checker watches the LAN for two owners of one VIP, and the LAN is captured. At the end, the
+// speakers and the controller plan all Services, and must find no difference from the plans that they kept up to date.
+//
+// When a scenario fails, the captures, all logs, the last plans and all objects are kept. Their directory is printed,
+// with the command that runs the scenario again.
 package script

@@ -212,8 +212,8 @@ func (m labHosts) name(mac frames.MAC) string {
 	return mac.String()
 }
 
-// finish ends the scenario: it stops what runs in the background, waits at a breakpoint if asked to, and keeps the
-// artifacts if the scenario has failed. It leaves a lab as it is, and removes a rack.
+// finish ends the scenario: it stops what runs in the background, checks the full plans, waits at a breakpoint if asked
+// to, and keeps the artifacts if the scenario has failed. It leaves a lab as it is, and removes a rack.
 func (s *session) finish() {
 	if s.rack != nil {
 		defer s.closeRack()
@@ -222,6 +222,12 @@ func (s *session) finish() {
 	if err := s.stopBackground(); err != nil {
 		s.result.Log(err)
 		s.result.Failed = true
+	}
+	if s.cluster != nil && !s.result.Failed && !s.result.Skipped {
+		if err := s.checkFullPlans(s.ctx); err != nil {
+			s.result.Log(err)
+			s.result.Failed = true
+		}
 	}
 	breakNow := s.opts.Break || (s.result.Failed && s.opts.BreakOnFailure)
 	if s.lab != nil && breakNow {

@@ -41,6 +41,9 @@ func versionCommands() map[string]command {
 // previousRelease is both the install= value and the condition for the previous release.
 const previousRelease = "previous"
 
+// previousImages is the prefix of the names of its images.
+const previousImages = "previous/"
+
 // previousDir is where tools/install/previous.sh puts the programs and the chart of the previous release.
 func previousDir(root string) string { return filepath.Join(root, "bin", "previous") }
 
@@ -49,8 +52,8 @@ func installPrevious(o *lab.Options, root string) {
 	o.Chart = filepath.Join(dir, "chart")
 	o.Images = map[string]string{}
 	for _, name := range []string{"controller", "speaker"} {
-		o.Images["previous/"+name] = filepath.Join(dir, name)
-		o.ChartValues = append(o.ChartValues, name+".image.repository=previous/"+name)
+		o.Images[previousImages+name] = filepath.Join(dir, name)
+		o.ChartValues = append(o.ChartValues, name+".image.repository="+previousImages+name)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -264,6 +265,19 @@ func (s *soak) checkStatus(ctx context.Context) error {
 	if err != nil || !strings.Contains(string(out), "all is well") {
 		return errors.Join(fmt.Errorf("heraldctl status reports:\n%s", out), err)
 	}
+	return nil
+}
+
+// checkFullPlans requires that all speakers and the leading controller make a full plan. A difference ends the test.
+func (s *soak) checkFullPlans(ctx context.Context) error {
+	check, err := s.cluster.CheckFullPlans(ctx)
+	s.must(err)
+	want := map[string]int{"plan": len(nodes), "allocation": 1, "announcements": 1}
+	if !maps.Equal(check.Reconcilers, want) {
+		return fmt.Errorf("%v; want %v", check, want)
+	}
+	s.t.Log(check)
+	s.totals.checkedProcesses += check.Processes
 	return nil
 }
 

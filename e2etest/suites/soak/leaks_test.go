@@ -106,10 +106,13 @@ var (
 	fatalLine = regexp.MustCompile(`stderr F (panic|fatal error|SIG[A-Z]+|speaker|controller): .*`)
 	// A controller that loses the leadership exits by design.
 	lostLeadership = regexp.MustCompile(`controller: .*(leader election lost|no longer the leader)`)
+	// planDifference is the only trace of a difference in a process that has been replaced since.
+	planDifference = regexp.MustCompile(`the full plan differs.*`)
 )
 
-// checkCrashes searches the logs of all of Herald's containers, including those of deleted Pods.
-func (s *soak) checkCrashes() error {
+// checkLogs searches the logs of all of Herald's containers, including those of deleted Pods, for crashes and for
+// differences that a full plan has found.
+func (s *soak) checkLogs() error {
 	pattern := filepath.Join(s.lab.LogDir(), lab.PodLogsDir, s.cluster.Topology.Namespace+"_*", "*", "*.log")
 	files, _ := filepath.Glob(pattern) // the pattern is valid
 	if len(files) == 0 {
@@ -120,8 +123,12 @@ func (s *soak) checkCrashes() error {
 		if err != nil {
 			return err
 		}
+		name := strings.TrimPrefix(file, s.lab.LogDir()+"/")
 		if line := fatalLine.Find(log); line != nil && !lostLeadership.Match(line) {
-			return fmt.Errorf("crash in %s: %s", strings.TrimPrefix(file, s.lab.LogDir()+"/"), line)
+			return fmt.Errorf("crash in %s: %s", name, line)
+		}
+		if line := planDifference.Find(log); line != nil {
+			return fmt.Errorf("wrong plan in %s: %s", name, line)
 		}
 	}
 	return nil

@@ -87,6 +87,7 @@ type soak struct {
 // totals are the figures in the summary.
 type totals struct {
 	bursts, faults, moves int
+	checkedProcesses      int
 	connections, survived int
 	slowestRecovery       time.Duration
 }
@@ -146,12 +147,13 @@ func (s *soak) run() {
 	s.must(s.shell(s.t.Context(), "cp", "kubectl delete services --field-selector spec.type=LoadBalancer"))
 	s.await(s.checkConverged)
 	s.await(s.checkLeftovers)
-	s.must(s.checkCrashes())
+	s.await(s.checkFullPlans)
+	s.must(s.checkLogs())
 
 	s.t.Logf("summary: %s setup, seed %d, %v: %d faults in %d bursts, %d L2 VIP moves, slowest recovery %v, "+
-		"%d of %d connections survived their burst; %s",
+		"%d of %d connections survived their burst, %d checks of a process's full plans; %s",
 		s.setup, s.seed, elapsed, s.totals.faults, s.totals.bursts, s.totals.moves, s.totals.slowestRecovery,
-		s.totals.survived, s.totals.connections, describeGrowth(before, after))
+		s.totals.survived, s.totals.connections, s.totals.checkedProcesses, describeGrowth(before, after))
 }
 
 // runBurst injects the faults, and waits for the cluster to recover.
@@ -176,7 +178,8 @@ func (s *soak) runBurst(faults []fault) {
 	s.await(s.checkConverged)
 	recovery := time.Since(ended).Round(time.Second)
 	s.totals.slowestRecovery = max(s.totals.slowestRecovery, recovery)
-	s.must(s.checkCrashes())
+	s.must(s.checkLogs())
+	s.await(s.checkFullPlans)
 
 	// Many of the faults are expected to break connections, so these are only counted.
 	opened := len(held) * connectionsPerVIP
