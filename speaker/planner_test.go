@@ -7,8 +7,12 @@ package speaker
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -30,6 +34,44 @@ func TestElectionPlanHasNodeIPs(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("NodeIPs = %v, want %v", got, want)
 	}
+}
+
+// TestFullPlan checks that the periodic full plan changes nothing by itself, and corrects a plan that has gone wrong.
+func TestFullPlan(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1")
+		defer w.stopAll()
+		w.advertise(true, true)
+		w.startAll()
+		s := w.alive["n1"].speaker
+		expect := func(when string, plans, differences float64) {
+			t.Helper()
+			synctest.Wait()
+			metrics := s.planner.metrics.Client
+			gotPlans, gotDifferences := testutil.ToFloat64(metrics.FullPlans), testutil.ToFloat64(metrics.PlanDifferences)
+			if gotPlans != plans || gotDifferences != differences || len(w.answering()) != 1 {
+				t.Errorf("%s: %v full plans with %v differences, want %v with %v; %v answer",
+					when, gotPlans, gotDifferences, plans, differences, w.answering())
+			}
+		}
+		w.written()
+		time.Sleep(10 * time.Minute)
+		expect("after 10 minutes", 1, 0)
+		if writes := w.written(); writes != "" {
+			t.Errorf("the speaker writes:\n%s", writes)
+		}
+
+		wrong := *s.planner.planned.Load()
+		wrong.units = wrong.units.Update(wrong.units.Config, model.Services{})
+		s.planner.planned.Store(&wrong)
+		s.view()
+		time.Sleep(time.Second)
+		expect("a plan without its Service, group and VIP", 2, 3)
+		if !s.planner.planned.Load().units.HasService(slices.Collect(wrong.services.Keys())[0]) {
+			t.Error("the full plan was not adopted")
+		}
+	})
 }
 
 func TestUnusedPeersFollowTheAdvertisements(t *testing.T) {

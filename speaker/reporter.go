@@ -155,7 +155,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	})
 	n.State.Failover = status.Failover(r.opts.FailoverAfter, r.engine.Bonds())
 	n.HealthChecks = r.opts.HealthChecks
-	n.Unanswered = r.engine.Clients().Unanswered
+	n.Unanswered = r.engine.Unanswered()
 	gated := r.gate.status.Load()
 	n.HasKubeProxy = gated.node.HasKubeProxy()
 	n.State.DataPlane = string(gated.node.DataPlane)

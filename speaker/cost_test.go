@@ -5,9 +5,9 @@
 package speaker
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -24,12 +24,12 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/controlplane"
-	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/testing/fake"
 	"github.com/heraldlb/herald/speaker/failover"
+	"github.com/heraldlb/herald/speaker/routes"
 )
 
 // benchCluster is a cluster of n Services with an address and an endpoint each, and one node to announce them.
@@ -89,21 +89,27 @@ func benchCluster(n int, byBGP bool) snapshot.Objects {
 	return o
 }
 
-// benchSpeaker runs the real planner and engine, without drivers or caches.
+// benchSpeaker has the real planner and gate, without caches. Its engine and drivers do not run.
 type benchSpeaker struct {
 	*speaker
 	objs   snapshot.Objects
 	tables snapshot.Tables
+	events int
 }
 
-func newStage(b *testing.B, n int, byBGP bool) *benchSpeaker {
-	b.Helper()
+// idleRouter ignores the routes.
+type idleRouter struct{ router }
+
+func (idleRouter) Set(routes.Plan) {}
+
+func newBenchSpeaker(tb testing.TB, n int, byBGP bool) *benchSpeaker {
+	tb.Helper()
 	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1", BGPStatusLimit: 2000}
 	notify := newSignals()
 	log := slog.New(slog.DiscardHandler)
 	mgr, objects, err := newManager(&rest.Config{Host: "http://api"}, o, log)
 	if err != nil {
-		b.Fatal(err)
+		tb.Fatal(err)
 	}
 	s, err := newSpeaker(o, mgr, objects, drivers{
 		readSysctls:    netlink.ReadSysctls,
@@ -113,81 +119,99 @@ func newStage(b *testing.B, n int, byBGP bool) *benchSpeaker {
 			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"),
 			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "10.60.0.11/16")),
 		},
-		router: &worldRoutes{
-			node:    "node1",
-			changed: func() {},
-			up:      true,
-			since:   time.Now(),
-		}, controlPlane: &atomic.Pointer[controlplane.Status]{},
+		router:       idleRouter{},
+		controlPlane: &atomic.Pointer[controlplane.Status]{},
 	}, notify, log)
 	if err != nil {
-		b.Fatal(err)
+		tb.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(b.Context())
-	done := make(chan error, 1)
-	go func() { done <- s.engine.Run(ctx) }()
-	b.Cleanup(func() {
-		stop()
-		if err := <-done; err != nil {
-			b.Error(err)
-		}
-	})
-	t := &benchSpeaker{speaker: s, objs: benchCluster(n, byBGP)}
+	t := &benchSpeaker{speaker: s}
+	t.objs, t.tables = t.tables.TakeFrom(benchCluster(n, byBGP))
 	t.plan()
-	t.stepGate()
 	return t
 }
 
+// plan makes a plan, and passes it through the gate of a node that has been forwarding all along.
 func (t *benchSpeaker) plan() {
-	var lists snapshot.Objects
-	lists, t.tables = t.tables.TakeFrom(t.objs)
-	t.planner.planFromCluster(lists, t.tables, false)
+	t.planner.planFromCluster(t.objs, t.tables, false)
+	t.gate.step(time.Now(), t.planner.planned.Load(), readiness.Node{HasRules: true})
 }
 
-// stepGate passes the newest plan through the gate of a node that has been forwarding all along.
-func (t *benchSpeaker) stepGate() {
-	gate := t.planner.gate
-	gate.step(time.Now(), <-gate.inputs, readiness.Node{HasRules: true})
+// nextIP returns an IP that no Service or endpoint has yet.
+func (t *benchSpeaker) nextIP() string {
+	t.events++
+	return fmt.Sprintf("10.100.%d.%d", 128+t.events/256%128, t.events%256)
 }
 
-// synced waits until the engine has taken the plan. The engine was idle when it got
-// the plan, so it takes the plan before the query.
-func (t *benchSpeaker) synced() {
-	t.engine.Query(func(*election.Machine) {})
+func (t *benchSpeaker) renumberService() {
+	svc := t.tables.Services.Get(snapshot.Name{Namespace: "default", Name: "load-00000"}).DeepCopy()
+	svc.Status.LoadBalancer.Ingress[0].IP = t.nextIP()
+	t.tables.Services = t.tables.Services.With(snapshot.NameOf(svc), svc)
 }
 
-// touch replaces one Service, as a watch event does.
-func (t *benchSpeaker) touch(i int) {
-	fresh := t.objs.Services[i].DeepCopy()
-	fresh.Spec.Ports[0].Port++
-	t.objs.Services = slices.Clone(t.objs.Services)
-	t.objs.Services[i] = fresh
+func (t *benchSpeaker) replacePod() {
+	s := t.tables.EndpointSlices.Get(snapshot.Name{Namespace: "default", Name: "load-00000-x"}).DeepCopy()
+	s.Endpoints[0].Addresses[0] = t.nextIP()
+	t.tables.EndpointSlices = t.tables.EndpointSlices.With(snapshot.NameOf(s), s)
 }
 
-// forEachClusterSize runs a benchmark with the sizes and protocols that matter.
-func forEachClusterSize(b *testing.B, run func(b *testing.B, t *benchSpeaker)) {
-	for _, n := range []int{1_000, 4_000, 10_000} {
-		for _, protocol := range []string{announce.ProtocolL2, announce.ProtocolBGP} {
-			b.Run(fmt.Sprintf("services=%d/%s", n, protocol), func(b *testing.B) {
-				run(b, newStage(b, n, protocol == announce.ProtocolBGP))
-			})
+func (t *benchSpeaker) labelNode() {
+	node := t.objs.Nodes[0].DeepCopy()
+	node.Labels = map[string]string{"unused": t.nextIP()}
+	t.objs.Nodes = []*corev1.Node{node}
+}
+
+func (t *benchSpeaker) editPool() {
+	t.events++
+	pool := t.objs.Pools[0].DeepCopy()
+	pool.Spec.Addresses = []string{"10.100.0.0/16", "10.101.0.0/16"}[:1+t.events%2]
+	t.objs.Pools = []*v1beta1.IPAddressPool{pool}
+}
+
+// routineEvents are those whose cost must not depend on the number of Services.
+func routineEvents() map[string]func(*benchSpeaker) {
+	return map[string]func(*benchSpeaker){
+		"new IP":       (*benchSpeaker).renumberService,
+		"replaced Pod": (*benchSpeaker).replacePod,
+		"node label":   (*benchSpeaker).labelNode,
+	}
+}
+
+//nolint:paralleltest // it counts the allocations of the whole process
+func TestPlanCostsWhatHasChanged(t *testing.T) {
+	for _, byBGP := range []bool{false, true} {
+		small, large := newBenchSpeaker(t, 100, byBGP), newBenchSpeaker(t, 10_000, byBGP)
+		for name, event := range routineEvents() {
+			allocations := func(s *benchSpeaker) float64 {
+				return testing.AllocsPerRun(50, func() {
+					event(s)
+					s.plan()
+				})
+			}
+			// A change copies one path in each table, and those are twice as long.
+			if few, many := allocations(small), allocations(large); many > 2*few {
+				t.Errorf("%s, BGP %t: %.0f allocations with 100 Services, and %.0f with 10,000", name, byBGP, few, many)
+			}
 		}
 	}
 }
 
-// BenchmarkPlanReconcile measures a reconcile after one of many Services has changed, until the engine has the plan. It
-// excludes cache reads and drivers.
-func BenchmarkPlanReconcile(b *testing.B) {
-	forEachClusterSize(b, func(b *testing.B, t *benchSpeaker) {
-		t.synced()
-		i := 0
-		b.ReportAllocs()
-		for b.Loop() {
-			i++
-			t.touch(i % len(t.objs.Services))
-			t.plan()
-			t.stepGate()
-			t.synced()
+// BenchmarkPlan measures the plan and the gate's step after an event.
+func BenchmarkPlan(b *testing.B) {
+	events := routineEvents()
+	events["pool edit"] = (*benchSpeaker).editPool
+	for _, n := range []int{100, 10_000} {
+		for _, protocol := range []string{announce.ProtocolL2, announce.ProtocolBGP} {
+			for _, name := range slices.Sorted(maps.Keys(events)) {
+				b.Run(fmt.Sprintf("services=%d/%s/%s", n, protocol, name), func(b *testing.B) {
+					t := newBenchSpeaker(b, n, protocol == announce.ProtocolBGP)
+					b.ReportAllocs()
+					for b.Loop() {
+						events[name](t)
+						t.plan()
+					}
+				})
+			}
 		}
-	})
+	}
 }
