@@ -4,6 +4,7 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
@@ -246,13 +248,21 @@ func (c *Cache) List(ctx context.Context, list client.ObjectList, opts ...client
 	if err != nil {
 		return err
 	}
-	switch {
-	case kind.table != nil:
+	if kind.table != nil {
 		return fmt.Errorf("%s is kept in a table, which only Read returns", kind)
-	case kind.tombstones != nil:
-		return kind.tombstones.list(ctx, c.Cache, list, opts...)
 	}
-	return c.Cache.List(ctx, list, opts...)
+	if kind.tombstones == nil {
+		return c.Cache.List(ctx, list, opts...)
+	}
+	options := (&client.ListOptions{}).ApplyOptions(opts)
+	if options.LabelSelector != nil || options.FieldSelector != nil || options.Namespace != "" {
+		return errors.New("a kind with tombstones can only be listed as a whole")
+	}
+	var items []runtime.Object
+	for _, obj := range kind.objects() {
+		items = append(items, obj.DeepCopyObject())
+	}
+	return meta.SetList(list, items)
 }
 
 // kindOf returns the state of the kind of an object or list.

@@ -4,7 +4,7 @@
 //
 //	any event --> Source (one key) --> Reconcile: Read --> plan --> Writer.Apply
 //
-// A reconciler maps all its watches to one key (queue.go). Read takes a snapshot from the Manager's cache, which keeps
+// A reconciler maps all its watches to one key (source.go, queue.go). Read takes a snapshot from the Manager's cache, which keeps
 // only the fields that planners use (selection.go, transform.go). The reconciler plans what differs from its last
 // snapshot, and from time to time everything (fullplan.go). Writer sends the writes, and backs off for each object
 // separately.

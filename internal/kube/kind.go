@@ -30,6 +30,15 @@ type cachedKind struct {
 	// tombstones keeps deleted objects in List results until it is clear that they did not disappear along with their
 	// CRD. It is nil except for the kinds in keepTombstones.
 	tombstones *tombstones
+	// lastList is the last result of objects, or nil.
+	lastList atomic.Pointer[objectList]
+}
+
+// objectList has the objects of a kind at one version of its informer's store, and of its tombstones.
+type objectList struct {
+	version    string
+	tombstones uint64
+	objects    []snapshot.Object
 }
 
 // store is what a table and the store of an informer have in common.
@@ -55,6 +64,32 @@ func (k *cachedKind) hasSynced() bool {
 		return k.table.hasSynced()
 	}
 	return k.informer.HasSynced()
+}
+
+// objects returns the objects of an informer and the tombstones, without copying them. Until one changes, it returns
+// the same slice, which lets snapshot.Versions skip it.
+func (k *cachedKind) objects() []snapshot.Object {
+	current := &objectList{version: k.store().LastStoreSyncResourceVersion()}
+	if k.tombstones != nil {
+		current.tombstones = k.tombstones.revision.Load()
+	}
+	last := k.lastList.Load()
+	if last != nil && last.version == current.version && last.tombstones == current.tombstones {
+		return last.objects
+	}
+	stored := func() (objects []snapshot.Object) {
+		for _, item := range k.store().List() {
+			objects = append(objects, item.(snapshot.Object))
+		}
+		return objects
+	}
+	if k.tombstones != nil {
+		current.objects = k.tombstones.addTo(stored)
+	} else {
+		current.objects = stored()
+	}
+	k.lastList.Store(current)
+	return current.objects
 }
 
 // get returns an object without copying it, or nil.

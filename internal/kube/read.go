@@ -63,18 +63,19 @@ func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 func (c *Cache) Read(ctx context.Context, kinds []client.Object) (snapshot.Objects, snapshot.Tables, error) {
 	var objs snapshot.Objects
 	var tables snapshot.Tables
+	lists := objs.Lists()
 	err := forEachKind(kinds, func(obj client.Object) error {
 		kind, err := c.currentKind(ctx, obj)
-		switch {
-		case err != nil:
-		case kind.table != nil:
-			kind.table.putInto(&tables)
-		case kind.tombstones != nil:
-			err = listInto(ctx, c, NewList(obj, c.options.Scheme), &objs)
-		default:
-			putStored(&objs, kind)
+		if err != nil {
+			return err
 		}
-		return err
+		if kind.table != nil {
+			kind.table.putInto(&tables)
+			return nil
+		}
+		i := slices.IndexFunc(lists, func(list snapshot.List) bool { return list.Kind == kind.gvk.Kind })
+		lists[i].Set(kind.objects())
+		return nil
 	})
 	if err != nil {
 		return snapshot.Objects{}, snapshot.Tables{}, err
@@ -90,7 +91,12 @@ func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot
 	}
 	var objs snapshot.Objects
 	err := forEachKind(kinds, func(kind client.Object) error {
-		return listInto(ctx, c, NewList(kind, c.Scheme()), &objs)
+		list := NewList(kind, c.Scheme())
+		if err := c.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+			return err
+		}
+		Put(&objs, list)
+		return nil
 	})
 	if err != nil {
 		return snapshot.Objects{}, err
@@ -102,28 +108,6 @@ func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot
 type cachedClient struct {
 	client.Client
 	cache *Cache
-}
-
-// listInto fills a list, and puts its items into objs.
-func listInto(ctx context.Context, c client.Reader, list client.ObjectList, objs *snapshot.Objects) error {
-	if err := c.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
-		return err
-	}
-	Put(objs, list)
-	return nil
-}
-
-// putStored puts the objects of a kind's informer into objs. Unlike a List, it does not copy them.
-func putStored(objs *snapshot.Objects, kind *cachedKind) {
-	var items []snapshot.Object
-	for _, item := range kind.store().List() {
-		items = append(items, item.(snapshot.Object))
-	}
-	for _, list := range objs.Lists() {
-		if list.Kind == kind.gvk.Kind {
-			list.Set(items)
-		}
-	}
 }
 
 // forEachKind calls read for each kind. It merges their NotSyncedErrors into one, and stops at any other error.

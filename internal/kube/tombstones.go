@@ -4,17 +4,17 @@ package kube
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -53,10 +53,12 @@ type tombstones struct {
 	log    *slog.Logger
 	// trigger tells run that an object has gone.
 	trigger latest.Signal
+	// revision counts the changes of known.
+	revision atomic.Uint64
 
 	mu sync.Mutex // guards the rest
 	// known contains both the live objects and the tombstones. An informer removes an object from its store before it
-	// calls OnDelete, so list has to use known instead of gone, or the object could briefly vanish.
+	// calls OnDelete, so addTo has to use known instead of gone, or the object could briefly vanish.
 	known map[client.ObjectKey]client.Object
 	// gone are the tombstones.
 	gone map[client.ObjectKey]client.Object
@@ -69,6 +71,7 @@ func (t *tombstones) OnAdd(added any, _ bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.known[key] = obj
+	t.revision.Add(1)
 	delete(t.gone, key)
 }
 
@@ -87,38 +90,19 @@ func (t *tombstones) OnDelete(deleted any) {
 	t.trigger.Notify()
 }
 
-// list reads all objects of the kind from a cache and appends the tombstones. It does not support selectors.
-func (t *tombstones) list(
-	ctx context.Context,
-	from client.Reader,
-	list client.ObjectList,
-	opts ...client.ListOption,
-) error {
-	options := (&client.ListOptions{}).ApplyOptions(opts)
-	hasSelector := options.LabelSelector != nil || options.FieldSelector != nil
-	if hasSelector || options.Namespace != "" {
-		return errors.New("a kind with tombstones can only be listed as a whole")
-	}
+// addTo returns the stored objects, followed by the tombstones.
+func (t *tombstones) addTo(stored func() []snapshot.Object) []snapshot.Object {
 	t.mu.Lock()
 	absent := maps.Clone(t.known)
 	t.mu.Unlock()
-	if err := from.List(ctx, list, opts...); err != nil {
-		return err
-	}
-	items, err := meta.ExtractList(list)
-	if err != nil {
-		return err
-	}
-	for _, item := range items {
-		delete(absent, client.ObjectKeyFromObject(item.(client.Object)))
-	}
-	if len(absent) == 0 {
-		return nil
+	objects := stored()
+	for _, obj := range objects {
+		delete(absent, client.ObjectKeyFromObject(obj))
 	}
 	for _, obj := range absent { // lists have no order
-		items = append(items, obj.DeepCopyObject())
+		objects = append(objects, obj)
 	}
-	return meta.SetList(list, items)
+	return objects
 }
 
 // run expires the tombstones until ctx ends.
@@ -167,6 +151,7 @@ func (t *tombstones) expire(ctx context.Context) (recheck time.Duration, err err
 		if t.gone[key] == obj && !MayBeRestored(obj.GetCreationTimestamp().Time, grace, time.Now()) {
 			delete(t.gone, key)
 			delete(t.known, key)
+			t.revision.Add(1)
 		}
 	}
 	return grace, nil

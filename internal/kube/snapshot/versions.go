@@ -2,50 +2,49 @@
 
 package snapshot
 
-import "reflect"
+import (
+	"reflect"
+	"slices"
+)
 
 // Versions remembers the objects that are not in Tables, to tell whether any of them has changed. The zero value has
 // seen nothing.
 type Versions struct {
-	last map[versionKey]Object
-}
-
-// versionKey identifies an object by the index of its list, and its name.
-type versionKey struct {
-	list int
-	name Name
+	// last has the objects of each list.
+	last [][]Object
 }
 
 // Update takes the current objects. It reports whether they differ from those of the last call, or there was none.
 func (v *Versions) Update(o Objects) (changed bool) {
 	lists := append(o.Lists(), listOf(&o.APIServers, "", ""), listOf(&o.NodePods, "", ""))
-	if v.last != nil && v.refresh(lists) {
-		return false
+	if v.last == nil {
+		v.last = make([][]Object, len(lists))
+		changed = true
 	}
-	v.last = map[versionKey]Object{}
 	for i, list := range lists {
-		for _, obj := range list.Items() {
-			v.last[versionKey{i, NameOf(obj)}] = obj
-		}
+		items := list.Items()
+		changed = changed || !sameObjects(v.last[i], items)
+		v.last[i] = items
 	}
-	return true
+	return changed
 }
 
-// refresh reports whether the lists have the same content as v.last. It records new resource versions on its way.
-func (v *Versions) refresh(lists []List) (same bool) {
-	count := 0
-	for i, list := range lists {
-		for _, obj := range list.Items() {
-			key := versionKey{i, NameOf(obj)}
-			last := v.last[key]
-			if last == nil || !SameContent(last, obj) {
-				return false
-			}
-			v.last[key] = obj
-			count++
-		}
+// sameObjects reports whether two lists have objects with the same content, in any order.
+func sameObjects(before, after []Object) bool {
+	if len(before) != len(after) {
+		return false
 	}
-	return count == len(v.last)
+	if slices.Equal(before, after) {
+		return true
+	}
+	byName := make(map[Name]Object, len(before))
+	for _, obj := range before {
+		byName[NameOf(obj)] = obj
+	}
+	return !slices.ContainsFunc(after, func(obj Object) bool {
+		last := byName[NameOf(obj)]
+		return last == nil || !SameContent(last, obj)
+	})
 }
 
 // SameContent reports whether two versions of a cached object differ in nothing but the resource version. That is so
