@@ -73,7 +73,7 @@ type reportReconciler struct {
 	drivers drivers
 	metrics *telemetry.Metrics
 	reports report.Reporter
-	// sysctls is the reading that the last report was made from. It holds nil before the first one.
+	// sysctls is the last reading. It holds nil before the first report.
 	sysctls atomic.Pointer[netlink.Sysctls]
 	// budget limits the writes of the ConfigurationState. One token is a second; see stateCost.
 	budget pace.TokenBucket
@@ -161,8 +161,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n.State.DataPlane = string(gated.node.DataPlane)
 	n.KubeProxyFault = gated.kubeProxyFault
 	n.State.WaitingFor = prose.Strings(gated.overdue)
-	n.Sysctls = r.drivers.readSysctls(n.State.Interfaces)
-	r.sysctls.Store(new(n.Sysctls))
+	n.Sysctls = r.sysctlsOf(n.State.Interfaces)
 	for _, addState := range r.drivers.features.report {
 		addState(&n.State)
 	}
@@ -180,7 +179,19 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	return n, ok
 }
 
-// watchSysctls triggers a report whenever the sysctls differ from those of the last one. It returns nil when ctx ends.
+// sysctlsOf returns the last reading of the sysctls, or a new one if that is about other interfaces. Reading them would
+// be half of the cost of a report.
+func (r *reportReconciler) sysctlsOf(interfaces []string) netlink.Sysctls {
+	last := r.sysctls.Load()
+	if last == nil || !slices.Equal(slices.Sorted(maps.Keys(last.Interfaces)), interfaces) {
+		last = new(r.drivers.readSysctls(interfaces))
+		r.sysctls.Store(last)
+	}
+	return *last
+}
+
+// watchSysctls keeps the reading of the sysctls current, and triggers a report if it changes. It returns nil when ctx
+// ends.
 func (r *reportReconciler) watchSysctls(ctx context.Context) error {
 	ticker := time.NewTicker(kernelPollInterval)
 	defer ticker.Stop()
@@ -195,7 +206,7 @@ func (r *reportReconciler) watchSysctls(ctx context.Context) error {
 			continue
 		}
 		current := r.drivers.readSysctls(slices.Collect(maps.Keys(reported.Interfaces)))
-		if !current.Equal(reported) {
+		if !current.Equal(reported) && r.sysctls.CompareAndSwap(reported, &current) {
 			r.notify.report.Notify()
 		}
 	}
