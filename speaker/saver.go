@@ -9,9 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -105,26 +103,22 @@ func (r *saveReconciler) setFailure(why string) bool {
 	return true
 }
 
-// save appends the changed Services to the file. It writes a new file if anything else has changed, if the file has
-// grown too much, or if appending fails, as it does after the file was deleted.
+// save appends the changes to the file. It writes a new one if that fails, as it does after the file was deleted.
 func (r *saveReconciler) save(input planInput, now time.Time) error {
-	sameHeader := input.Snapshot == r.saved.Snapshot &&
-		maps.Equal(input.Peers, r.saved.Peers) &&
-		slices.Equal(input.Interfaces, r.saved.Interfaces)
-	if sameHeader && r.room > 0 && r.appendChanges(input) == nil && os.Chtimes(r.path, now, now) == nil {
+	if r.saved.Snapshot != nil && r.appendChanges(input) == nil && os.Chtimes(r.path, now, now) == nil {
 		return nil
 	}
 	return r.write(input, now)
 }
 
-// appendChanges appends the Services that differ from the saved ones, if any.
+// appendChanges appends what differs from the saved input, if anything.
 func (r *saveReconciler) appendChanges(input planInput) error {
-	if input.Services == r.saved.Services {
-		return nil
-	}
-	member, err := r.changes.encode(input.Services, r.saved.Services)
-	if err != nil {
+	member, err := r.changes.encode(&input, &r.saved)
+	if err != nil || member == nil {
 		return err
+	}
+	if len(member) > r.room {
+		return errors.New("the file has too many changes")
 	}
 	f, err := os.OpenFile(r.path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {

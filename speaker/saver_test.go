@@ -119,6 +119,17 @@ func TestTornChange(t *testing.T) {
 	}
 }
 
+func TestAppendedInputHasNoPassword(t *testing.T) {
+	t.Parallel()
+	s := newSaving(t)
+	first := s.save(t)
+	s.input.Snapshot = &model.Snapshot{Peers: []model.Peer{{Name: "open"}, {Name: "private", Password: "hunter2"}}}
+	change, appended := bytes.CutPrefix(s.save(t), first)
+	if !appended || !bytes.Contains(change, []byte("open")) || bytes.Contains(change, []byte("private")) {
+		t.Errorf("appended %t: %q", appended, change)
+	}
+}
+
 func TestSavedFileIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newSaving(t)
