@@ -103,11 +103,10 @@ func (a *Allocator) Open(in Input, wanted []model.ServiceKey) model.Snapshot {
 			a.reopen([]*model.Service{svc})
 		}
 	}
-	reserving := reservingNamespaces(a.config.Reservations)
-	a.openLinked(reserving, in.Promised)
+	a.openLinked(reservingNamespaces(a.config.Reservations), in.Promised)
 
 	part := *a.config
-	part.Remembered = in.withPromised(a.linkedMemos(reserving, in.Promised))
+	part.Remembered = in.withPromised(a.linkedMemos())
 	part.Services = make([]model.Service, 0, len(a.open))
 	for _, svc := range slices.SortedFunc(maps.Values(a.open), (*model.Service).CompareAge) {
 		part.Services = append(part.Services, *svc)

@@ -148,3 +148,24 @@ func TestAllocatorSkipsSettledAndRememberedIPs(t *testing.T) {
 		}
 	}
 }
+
+// A Service gets the last IP of a pool although another namespace may come back for it. Its reservation must not follow.
+func TestAllocatorReservesNoFormerIPOfAnotherNamespace(t *testing.T) {
+	t.Parallel()
+	pool := mustRange("10.0.0.1/32")
+	deleted := model.ServiceKey{Namespace: "red", Name: "old"}
+	snap := model.Snapshot{
+		Pools:        []model.Pool{{Name: "main", AutoAssign: true, Ranges: []model.Range{pool}}},
+		Namespaces:   []model.Namespace{{Name: "green"}, {Name: "red"}},
+		Remembered:   []model.Remembered{{Key: deleted, Addresses: []netip.Addr{pool.From}, Freed: time.Unix(1, 0)}},
+		Reservations: []model.Reservation{{Key: model.ReservationKey{Namespace: "green", Name: "r"}, Pool: "main", IPv4: 1}},
+		Services: []model.Service{
+			{Key: model.ServiceKey{Namespace: "green", Name: "web"}, Families: []model.Family{model.IPv4}},
+		},
+	}
+	f := follower{decisions: map[model.ServiceKey]ipam.Decision{}}
+	r, _ := f.plan(snap, nil)
+	if len(r.Services[0].Addresses) != 1 || len(r.Reservations[0].Addresses) != 0 {
+		t.Errorf("the Service gets %v, and the reservation %v", r.Services[0].Addresses, r.Reservations[0].Addresses)
+	}
+}

@@ -92,38 +92,16 @@ func (a *Allocator) hasQuota(name string) bool {
 }
 
 // linkedMemos returns the memos of which the planner needs to know more than that their IPs are claimed, in any order.
-// Those are the memos of the open Services, and of any IP that a reservation might take: a namespace cannot reserve the
-// former IP of another one.
-func (a *Allocator) linkedMemos(reserving map[string]bool, promised []model.Remembered) (linked []*model.Remembered) {
-	if len(reserving) == 0 {
-		for key := range a.open {
-			if memo := a.memos.all.Get(key); memo != nil {
-				linked = append(linked, memo)
-			}
-		}
-		return linked
+// Those are the memos of the open Services. With reservations, it is all of them: a namespace cannot reserve the former
+// IP of another one.
+func (a *Allocator) linkedMemos() (linked []*model.Remembered) {
+	if len(a.config.Reservations) > 0 {
+		return slices.Collect(a.memos.all.Values())
 	}
-	candidates := a.reservationCandidates(reserving, promised)
-	for memo := range a.memos.all.Values() {
-		if a.open[memo.Key] != nil || slices.ContainsFunc(memo.Addresses, candidates.has) {
+	for key := range a.open {
+		if memo := a.memos.all.Get(key); memo != nil {
 			linked = append(linked, memo)
 		}
 	}
 	return linked
-}
-
-// reservationCandidates returns all IPs that a reservation might take, except for unclaimed ones. It may return more.
-func (a *Allocator) reservationCandidates(reserving map[string]bool, promised []model.Remembered) ipSet {
-	ips := a.reservableIPs(reserving)
-	for _, p := range promised {
-		ips = append(ips, p.Addresses...)
-	}
-	for _, svc := range a.open { // in any order
-		ips = append(ips, a.linkedIPs(svc)...)
-	}
-	candidates := ipSet{}
-	for _, ip := range ips {
-		candidates.add(ip)
-	}
-	return candidates
 }

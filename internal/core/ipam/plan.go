@@ -3,7 +3,6 @@
 package ipam
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
@@ -130,7 +129,7 @@ func oldestFirst(services []model.Service) []*model.Service {
 	for i := range services {
 		specs[i] = &services[i]
 	}
-	byAge := func(a, b *model.Service) int { return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key)) }
+	byAge := (*model.Service).CompareAge
 	if !slices.IsSortedFunc(specs, byAge) {
 		slices.SortStableFunc(specs, byAge)
 	}

@@ -16,18 +16,18 @@ type settled struct {
 	pools *poolIndex
 	ips   ipSet
 
-	byIP         map[netip.Addr][]*model.Service
-	bySharingKey groups
-	byNamespace  groups
+	byIP         groups[netip.Addr]
+	bySharingKey groups[string]
+	byNamespace  groups[string]
 }
 
 func newSettled(pools *poolIndex) *settled {
 	return &settled{
 		pools:        pools,
 		ips:          ipSet{},
-		byIP:         map[netip.Addr][]*model.Service{},
-		bySharingKey: groups{},
-		byNamespace:  groups{},
+		byIP:         groups[netip.Addr]{},
+		bySharingKey: groups[string]{},
+		byNamespace:  groups[string]{},
 	}
 }
 
@@ -42,7 +42,7 @@ func (s *settled) add(svc *model.Service) {
 			s.ips.add(ip)
 			s.pools.poolOf(ip).assigned[model.FamilyOf(ip)]++
 		}
-		s.byIP[ip] = append(s.byIP[ip], svc)
+		s.byIP.add(ip, svc)
 	}
 }
 
@@ -51,9 +51,8 @@ func (s *settled) remove(svc *model.Service) {
 	s.bySharingKey.remove(svc.SharingKey, svc)
 	s.countService(svc, -1)
 	for _, ip := range svc.Assigned {
-		s.byIP[ip] = slices.DeleteFunc(s.byIP[ip], func(user *model.Service) bool { return user == svc })
+		s.byIP.remove(ip, svc)
 		if len(s.byIP[ip]) == 0 {
-			delete(s.byIP, ip)
 			s.ips.remove(ip)
 			s.pools.poolOf(ip).assigned[model.FamilyOf(ip)]--
 		}
@@ -86,7 +85,7 @@ func (s *settled) chargeTo(pools *poolIndex) {
 // using returns the Services that have any of the IPs. It may list a Service several times.
 func (s *settled) using(ips []netip.Addr) (users []*model.Service) {
 	for _, ip := range ips {
-		users = append(users, s.byIP[ip]...)
+		users = append(users, s.byIP.members(ip)...)
 	}
 	return users
 }
@@ -98,23 +97,23 @@ func (s *settled) sharing(key string) []*model.Service { return s.bySharingKey.m
 func (s *settled) inNamespace(name string) []*model.Service { return s.byNamespace.members(name) }
 
 // groups are named sets of Services. None is empty.
-type groups map[string]map[*model.Service]struct{}
+type groups[K comparable] map[K]map[*model.Service]struct{}
 
-func (g groups) add(name string, svc *model.Service) {
+func (g groups[K]) add(name K, svc *model.Service) {
 	if g[name] == nil {
 		g[name] = map[*model.Service]struct{}{}
 	}
 	g[name][svc] = struct{}{}
 }
 
-func (g groups) remove(name string, svc *model.Service) {
+func (g groups[K]) remove(name K, svc *model.Service) {
 	delete(g[name], svc)
 	if len(g[name]) == 0 {
 		delete(g, name)
 	}
 }
 
-func (g groups) members(name string) []*model.Service {
+func (g groups[K]) members(name K) []*model.Service {
 	if g[name] == nil {
 		return nil
 	}
