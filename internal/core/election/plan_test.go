@@ -119,6 +119,9 @@ func (n *loneNode) randomChange(rng *rand.Rand, groups Groups) Groups {
 	}
 	if !taken && rng.IntN(2) == 0 {
 		g.Addresses = slices.SortedFunc(slices.Values([]netip.Addr{g.Key, between}), netip.Addr.Compare)
+		if rng.IntN(3) == 0 {
+			g.Addresses = []netip.Addr{between} // no advertisement covers the key
+		}
 	}
 	return groups.With(g.Key, g)
 }

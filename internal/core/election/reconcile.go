@@ -44,7 +44,7 @@ func (e *elector) reconcile(g *group) {
 
 	answersChanged := !slices.Equal(before.answers, g.answers)
 	if answersChanged {
-		e.plan.outdatedIPs = append(e.plan.outdatedIPs, g.Addresses...)
+		e.plan.outdatedIPs = append(e.plan.outdatedIPs, g.claimedIPs()...)
 	}
 	e.plan.census.update(g)
 	firstOnInterface := e.local.noteVIPs(g, e.cluster)

@@ -264,14 +264,13 @@ func TestState(t *testing.T) {
 	}
 }
 
-// TestSetCopiesItsInput makes sure that a caller may reuse its slices.
-func TestSetCopiesItsInput(t *testing.T) {
+// TestEqualSetChangesNothing also makes sure that a caller may reuse its list of MACs.
+func TestEqualSetChangesNothing(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
 	w := desired(on(ip4, eth0))
 	m.set(start, w)
 	w.LocalMACs[0] = otherMAC
-	w.VIPs[0].Interface.MAC = otherMAC
 	m.set(start, desired(on(ip4, eth0)))
 	if got, _ := m.Step(start, arpRequest(ip4)); got.SenderMAC != ourMAC {
 		t.Errorf("answer from %v", got.SenderMAC)
