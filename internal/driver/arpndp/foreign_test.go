@@ -7,12 +7,16 @@ package arpndp
 import (
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"slices"
 	"testing"
 
 	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // The announcements and conflict checks of other nodes must be dropped, but never a packet about one of our VIPs.
@@ -59,5 +63,39 @@ func TestSlotStaysUsedUntilItsLastVIPLeaves(t *testing.T) {
 	counts.update(ipv4(7), false)
 	if want := (bitmap{1 << 7}); counts.used != want {
 		t.Errorf("the used slots are %x", counts.used)
+	}
+}
+
+// The largest bitmap must fit twice into the default net.core.optmem_max of older kernels. With less room, as with
+// net.core.bpf_jit_harden, the socket must do without it.
+func TestLargestFilterInKernel(t *testing.T) {
+	t.Parallel()
+	for limit, wantBitmap := range map[string]bool{"20480": true, "4096": false} {
+		ns := netns.New(t)
+		var err error
+		ns.Do(t, func() error {
+			_, err = os.Stat("/proc/sys/net/core/optmem_max")
+			return nil
+		})
+		if err != nil {
+			t.Skip("it needs a kernel on which each network namespace has its own net.core.optmem_max")
+		}
+		ns.Sysctl(t, "net/core/optmem_max", limit)
+		var s *socket
+		ns.Do(t, func() (err error) {
+			s, err = openSocket(unix.ETH_P_IPV6)
+			return err
+		})
+		go s.serve(func(int, []byte) []byte { return nil })
+		for round := range uint32(2) {
+			l := &passList{interfaces: []int{2}, spans: []ipspan.Span{{}}}
+			for i := range l.foreign {
+				l.foreign[i] = uint32(i) + round
+			}
+			if err := s.setFilter(l); err != nil || (s.passing.foreign != bitmap{}) != wantBitmap {
+				t.Errorf("optmem_max %s, filter %d: %v; without a bitmap: %t", limit, round, err, s.noRoomForBitmap)
+			}
+		}
+		s.close()
 	}
 }

@@ -30,11 +30,13 @@ const (
 
 // socket receives and sends the packets of one protocol on all interfaces.
 type socket struct {
-	fd       int           // the packet socket that receives
-	protocol int           // EtherType
-	passing  *passList     // of the attached filter
-	stop     int           // eventfd that ends serve
-	done     chan struct{} // closed when serve has ended
+	fd       int       // the packet socket that receives
+	protocol int       // EtherType
+	passing  *passList // of the attached filter
+	// noRoomForBitmap is set once the kernel has refused a filter for its size.
+	noRoomForBitmap bool
+	stop            int           // eventfd that ends serve
+	done            chan struct{} // closed when serve has ended
 
 	mu sync.Mutex // guards senders
 	// senders holds a send-only socket per interface index. So an interface that queues packets without sending them,
@@ -84,8 +86,14 @@ func networkOrder(protocol int) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, uint16(protocol)))
 }
 
-// setFilter makes the kernel pass only the packets on a list, which must not change afterwards.
+// setFilter makes the kernel pass only the packets on a list. It takes ownership of the list.
+//
+// With net.core.bpf_jit_harden, the bitmap of foreign IPs may not fit into net.core.optmem_max. The socket then does
+// without it, and receives more packets that the responder ignores.
 func (s *socket) setFilter(l *passList) error {
+	if s.noRoomForBitmap {
+		l.foreign = bitmap{}
+	}
 	if s.passing != nil && s.passing.equal(l) {
 		return nil
 	}
@@ -93,8 +101,13 @@ func (s *socket) setFilter(l *passList) error {
 	if err != nil {
 		return err
 	}
+	err = s.attach(program)
+	if errors.Is(err, unix.ENOMEM) && !s.noRoomForBitmap {
+		s.noRoomForBitmap = true
+		return s.setFilter(l)
+	}
 	s.passing = l
-	return s.attach(program)
+	return err
 }
 
 // attach replaces the filter of the socket.
