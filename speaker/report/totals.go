@@ -90,5 +90,5 @@ func (t *tally) add(names []string, sign int) {
 
 // names returns those with a positive count, sorted.
 func (t *tally) names() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(*t)), func(name string) bool { return (*t)[name] == 0 })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(*t)), func(name string) bool { return (*t)[name] <= 0 })
 }

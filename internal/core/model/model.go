@@ -35,7 +35,10 @@ func (k ServiceKey) String() string { return k.Namespace + "/" + k.Name }
 
 // Compare orders keys by namespace, then name.
 func (k ServiceKey) Compare(o ServiceKey) int {
-	return cmp.Or(strings.Compare(k.Namespace, o.Namespace), strings.Compare(k.Name, o.Name))
+	if k.Namespace != o.Namespace {
+		return strings.Compare(k.Namespace, o.Namespace)
+	}
+	return strings.Compare(k.Name, o.Name)
 }
 
 // Snapshot is the part of a cluster's state that Herald uses, at one moment.

@@ -90,8 +90,9 @@ func (p *Pin) AllowsNamespace(ns Namespace) bool {
 	return slices.Contains(p.Namespaces, ns.Name) || MatchesAny(p.NamespaceSelectors, ns.Labels)
 }
 
-// SelectedNodeLabels returns the keys of the labels that the node selectors of advertisements and peers depend on.
-func (s *Snapshot) SelectedNodeLabels() map[string]bool {
+// UsedNodeLabels returns the keys of the node labels that advertisements and peers depend on.
+func (s *Snapshot) UsedNodeLabels() map[string]bool {
+	keys := map[string]bool{}
 	var selectors []Selector
 	for i := range s.L2Advertisements {
 		selectors = append(selectors, s.L2Advertisements[i].NodeSelectors...)
@@ -104,8 +105,11 @@ func (s *Snapshot) SelectedNodeLabels() map[string]bool {
 	}
 	for i := range s.Peers {
 		selectors = append(selectors, s.Peers[i].NodeSelectors...)
+		from := &s.Peers[i].FromNode
+		for _, value := range []NodeValue{from.Address, from.SourceAddress, from.MyASN, from.PeerASN} {
+			keys[value.Key] = true
+		}
 	}
-	keys := map[string]bool{}
 	for _, selector := range selectors {
 		for _, r := range selector.Requirements {
 			keys[r.Key] = true

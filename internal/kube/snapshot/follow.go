@@ -13,8 +13,8 @@ import (
 )
 
 // ConfigFollower converts the objects that are not in Tables to the configuration for announce.Units. A new
-// configuration makes every stage start again, so it leaves out what no announcement depends on. The zero value is ready
-// to use. It is not safe for concurrent use.
+// configuration makes every stage start again, so it leaves out what no announcement depends on. The zero value is
+// ready to use. It is not safe for concurrent use.
 type ConfigFollower struct {
 	seen Versions
 	// Config has no Services. It is replaced only if its content changes.
@@ -33,9 +33,9 @@ func (f *ConfigFollower) Update(o Objects, opt Options) (objectsChanged bool) {
 	config.Namespaces = nil
 	config.Reservations = nil
 	config.Occupied = nil
-	selected := config.SelectedNodeLabels()
+	used := config.UsedNodeLabels()
 	for i := range config.Nodes {
-		config.Nodes[i].Labels = only(config.Nodes[i].Labels, selected)
+		config.Nodes[i].Labels = only(config.Nodes[i].Labels, used)
 	}
 	if !reflect.DeepEqual(&config, f.Config) {
 		f.Config = &config

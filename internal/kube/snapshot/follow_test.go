@@ -3,6 +3,10 @@
 package snapshot_test
 
 import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,6 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -90,5 +95,46 @@ func TestOnlyRelevantObjectsChangeTheConfiguration(t *testing.T) {
 			t.Errorf("%s: new objects %v and configuration %v, want %v and %v",
 				step.what, objects, config, step.objects, step.config)
 		}
+	}
+}
+
+// TestConfigurationKeepsUsedLabels has one label for each field that can depend on one.
+func TestConfigurationKeepsUsedLabels(t *testing.T) {
+	t.Parallel()
+	selecting := func(key string) []v1beta1.LabelSelector {
+		return []v1beta1.LabelSelector{{MatchLabels: map[string]string{key: "1"}}}
+	}
+	meta := metav1.ObjectMeta{Namespace: ns, Name: "x"}
+	var l2 v1beta1.L2Advertisement
+	var peer v1beta2.BGPPeer
+	err := errors.Join(
+		json.Unmarshal([]byte(`{"spec": {"preferredNodeSelectors": [
+			{"weight": 1, "preference": {"matchLabels": {"preferred": "1"}}}]}}`), &l2),
+		json.Unmarshal([]byte(`{"spec": {"fromNode": {
+			"peerAddress":   {"key": "router", "within": ["192.0.2.0/24"]},
+			"sourceAddress": {"key": "source", "within": ["192.0.2.0/24"]},
+			"myASN":         {"key": "my-asn", "min": 64512, "max": 64600},
+			"peerASN":       {"key": "peer-asn", "min": 64512, "max": 64600}}}}`), &peer))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l2.ObjectMeta, l2.Spec.NodeSelectors = meta, selecting("l2")
+	peer.ObjectMeta, peer.Spec.NodeSelectors = meta, selecting("peer")
+	bgp := v1beta1.BGPAdvertisement{ObjectMeta: meta, Spec: v1beta1.BGPAdvertisementSpec{NodeSelectors: selecting("bgp")}}
+
+	want := []string{"bgp", "l2", "my-asn", "peer", "peer-asn", "preferred", "router", "source"}
+	labels := map[string]string{"unused": "1"}
+	for _, key := range want {
+		labels[key] = "1"
+	}
+	var follower snapshot.ConfigFollower
+	follower.Update(snapshot.Objects{
+		Nodes:             []*corev1.Node{node("n1", labels)},
+		L2Advertisements:  []*v1beta1.L2Advertisement{&l2},
+		BGPAdvertisements: []*v1beta1.BGPAdvertisement{&bgp},
+		Peers:             []*v1beta2.BGPPeer{&peer},
+	}, snapshot.Options{Namespace: ns})
+	if got := slices.Sorted(maps.Keys(follower.Config.Nodes[0].Labels)); !slices.Equal(got, want) {
+		t.Errorf("labels %v, want %v; problems: %v", got, want, follower.Problems)
 	}
 }
