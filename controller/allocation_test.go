@@ -156,7 +156,7 @@ func TestWriteInFlightKeepsItsIP(t *testing.T) {
 	stuck := service("stuck", "")
 	stuck.UID = "1"
 	second := []netip.Addr{netip.MustParseAddr("192.0.2.1")}
-	f := &fakeCluster{inFlight: []status.InFlight{{Key: keyOf(stuck), UID: stuck.UID, Version: "1", Addresses: second}}}
+	f := &fakeCluster{inFlight: []status.InFlight{{Key: snapshot.NameOf(stuck), UID: stuck.UID, Version: "1", Addresses: second}}}
 	writes, _ := newController(f).plan(inputOf(snapshot.Objects{
 		Pools:    []*v1beta1.IPAddressPool{pool("main")},
 		Services: []*corev1.Service{stuck, service("web", "")},
@@ -537,7 +537,7 @@ func TestPoolUsersFollowChanges(t *testing.T) {
 	for step := range 500 {
 		for range random.IntN(3) {
 			svc := service(fmt.Sprint("web", random.IntN(5)), []string{"", "a", "b", "a,c"}[random.IntN(4)])
-			services = services.With(keyOf(svc), []*corev1.Service{svc, svc, nil}[random.IntN(3)])
+			services = services.With(snapshot.NameOf(svc), []*corev1.Service{svc, svc, nil}[random.IntN(3)])
 		}
 		users.update(services, snapshot.Options{})
 		if diff := cmp.Diff(usersOf(slices.Collect(services.Values())...).counts, users.counts); diff != "" {

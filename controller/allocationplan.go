@@ -84,7 +84,7 @@ type allocationPlanner struct {
 	// pending are the Services that the next plan must compare with their status: they have changed, or the last plan
 	// had a write for them, which may have failed or been postponed.
 	pending map[model.ServiceKey]bool
-	// done is the last plan without its Services, if it left nothing to do. It is nil otherwise.
+	// done is the last plan without its Services, if it had no writes, and none in flight. It is nil otherwise.
 	done *allocationPlan
 }
 

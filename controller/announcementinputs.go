@@ -83,7 +83,7 @@ func unreachableSeries(svc *corev1.Service, opts snapshot.Options) telemetry.Unr
 	if svc == nil || !opts.Serves(svc) || status.Unreachable(svc) == "" {
 		return telemetry.Unreachable{}
 	}
-	return telemetry.Unreachable{Service: keyOf(svc).String(), Reason: status.Unreachable(svc)}
+	return telemetry.Unreachable{Service: snapshot.NameOf(svc).String(), Reason: status.Unreachable(svc)}
 }
 
 // differences names what is not the same in two inputs that have seen the same objects last.

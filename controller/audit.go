@@ -47,7 +47,7 @@ type serviceID struct {
 }
 
 func idOf(obj snapshot.Object) serviceID {
-	return serviceID{key: model.ServiceKey{Namespace: obj.GetNamespace(), Name: obj.GetName()}, uid: obj.GetUID()}
+	return serviceID{key: snapshot.NameOf(obj), uid: obj.GetUID()}
 }
 
 func newAuditLog(log *slog.Logger) *auditLog {

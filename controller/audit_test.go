@@ -42,7 +42,7 @@ func TestAuditLog(t *testing.T) {
 	}
 	expect := func(step string, svc *corev1.Service, want ...string) {
 		t.Helper()
-		audit.observe(serviceTable{}.With(keyOf(svc), svc), snapshot.Options{})
+		audit.observe(serviceTable{}.With(snapshot.NameOf(svc), svc), snapshot.Options{})
 		if diff := cmp.Diff(strings.Join(want, "\n"), strings.TrimSpace(out.String())); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", step, diff)
 		}
@@ -55,7 +55,7 @@ func TestAuditLog(t *testing.T) {
 	expect("at rest", web("a", "192.0.2.1", "fd00::1"))
 
 	cleared := []ipam.Cleared{{Address: netip.MustParseAddr("fd00::1"), Why: "no pool contains it"}}
-	audit.follow([]ipam.Decision{{Key: keyOf(web("a")), Cleared: cleared}}, nil)
+	audit.follow([]ipam.Decision{{Key: snapshot.NameOf(web("a")), Cleared: cleared}}, nil)
 	expect("revoked", web("a", "192.0.2.1"),
 		`msg="released IP" service=shop/web uid=a ip=fd00::1 reason=Revoked detail="no pool contains it"`)
 	expect("overwritten", web("a"), `msg="released IP" service=shop/web uid=a ip=192.0.2.1 reason=StatusChanged`)

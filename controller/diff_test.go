@@ -227,7 +227,7 @@ type userView struct {
 func (c *editedCluster) observe() userView {
 	o := userView{ips: map[string][]netip.Addr{}, refusals: map[string]string{}, invalid: sets.New[string]()}
 	for _, svc := range c.objs.Services {
-		key := keyOf(svc).String()
+		key := snapshot.NameOf(svc).String()
 		o.ips[key] = snapshot.Assigned(svc)
 		if meta.IsStatusConditionFalse(svc.Status.Conditions, api.ConditionAllocated) {
 			o.refusals[key] = meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated).Reason

@@ -74,7 +74,7 @@ func (f *reportFollower) removeFromNode(s *v1beta1.ServiceL2Status) {
 
 // l2Of returns the ServiceL2Status objects of a Service, sorted by name.
 func (f *reportFollower) l2Of(key model.ServiceKey) []*v1beta1.ServiceL2Status {
-	return sorted.SetFunc(f.l2ByService.Of(key), compareReports)
+	return sorted.SetFunc(f.l2ByService.Of(key), snapshot.CompareNames)
 }
 
 // updateNodes takes the current Nodes, ConfigurationStates and BGPSessions. It must follow updateL2. nodesMayDiffer is
@@ -172,9 +172,4 @@ func reporter(obj snapshot.Object) model.NodeName {
 
 func reportedService(s *v1beta1.ServiceL2Status) model.ServiceKey {
 	return snapshot.ReportedPart(s).Service
-}
-
-// compareReports orders report objects by name.
-func compareReports[T snapshot.Object](a, b T) int {
-	return snapshot.NameOf(a).Compare(snapshot.NameOf(b))
 }

@@ -47,7 +47,7 @@ func (f *reportFollower) findDeadNodes(
 		}
 		stale = append(stale, objs...)
 	}
-	slices.SortFunc(stale, compareReports)
+	slices.SortFunc(stale, snapshot.CompareNames)
 	return dead, stale
 }
 

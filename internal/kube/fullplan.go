@@ -19,7 +19,7 @@ import (
 const fullPlanPeriod = 10 * time.Minute
 
 // FullPlans tells a reconciler that plans only what has changed when to plan everything as well. The reconciler adopts
-// the full plan, so a bug in the bookkeeping does not last, and shows in a metric. Only Request may be called
+// the full plan, so a bug in its bookkeeping does not last, and shows in a metric. Only Request may be called
 // concurrently with other methods.
 type FullPlans struct {
 	reconciler string
@@ -31,11 +31,9 @@ type FullPlans struct {
 	trigger   latest.Signal
 }
 
-// NewFullPlans returns the schedule of the named reconciler. The first plan is a full one anyway.
+// NewFullPlans returns the schedule of the named reconciler.
 func NewFullPlans(reconciler string, metrics *telemetry.ClientMetrics, log *slog.Logger) *FullPlans {
-	f := &FullPlans{reconciler: reconciler, metrics: metrics, log: log, trigger: latest.NewSignal()}
-	f.schedule()
-	return f
+	return &FullPlans{reconciler: reconciler, metrics: metrics, log: log, trigger: latest.NewSignal()}
 }
 
 // schedule sets the next due time. The jitter spreads the nodes out.
@@ -55,6 +53,9 @@ func (f *FullPlans) Source() source.Source { return Notifications(f.trigger, 0) 
 func (f *FullPlans) CheckIfDue(check func() (differences []string)) (requeueAfter time.Duration) {
 	fullPlans := f.metrics.FullPlans.WithLabelValues(f.reconciler) // the first calls create the series
 	corrected := f.metrics.PlanDifferences.WithLabelValues(f.reconciler)
+	if f.due.IsZero() {
+		f.schedule() // the first plan is a full one anyway, however long the replica was on standby
+	}
 	if f.requested.Swap(false) || !time.Now().Before(f.due) {
 		differences := check()
 		if len(differences) > 0 {

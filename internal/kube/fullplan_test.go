@@ -29,6 +29,7 @@ func TestFullPlans(t *testing.T) {
 			}
 			return requeueAfter
 		}
+		time.Sleep(time.Hour) // on standby
 		reconcile("at the start", 0, 0)
 		time.Sleep(8 * time.Minute)
 		remaining := reconcile("after 8 minutes", 0, 0)

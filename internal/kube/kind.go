@@ -3,6 +3,7 @@
 package kube
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -66,15 +67,15 @@ func (k *cachedKind) hasSynced() bool {
 	return k.informer.HasSynced()
 }
 
-// objects returns the objects of an informer and the tombstones, without copying them. Until one changes, it returns
-// the same slice, which lets snapshot.Versions skip it.
+// objects returns the objects of an informer and the tombstones, sorted by name and without copying them. Until one
+// changes, it returns the same slice.
 func (k *cachedKind) objects() []snapshot.Object {
 	current := &objectList{version: k.store().LastStoreSyncResourceVersion()}
 	if k.tombstones != nil {
 		current.tombstones = k.tombstones.revision.Load()
 	}
 	last := k.lastList.Load()
-	if last != nil && last.version == current.version && last.tombstones == current.tombstones {
+	if last != nil && last.version != "" && last.version == current.version && last.tombstones == current.tombstones {
 		return last.objects
 	}
 	stored := func() (objects []snapshot.Object) {
@@ -88,6 +89,7 @@ func (k *cachedKind) objects() []snapshot.Object {
 	} else {
 		current.objects = stored()
 	}
+	slices.SortFunc(current.objects, snapshot.CompareNames)
 	k.lastList.Store(current)
 	return current.objects
 }

@@ -98,16 +98,18 @@ func (u *Units) Differences(other *Units) []string {
 
 // extent is a set of whole units: their Services and IPs, before and after a change.
 type extent struct {
-	services map[model.ServiceKey]bool
+	// services has the current version of each Service, or nil if it was deleted.
+	services map[model.ServiceKey]*model.Service
 	ips      map[netip.Addr]bool
 }
 
 // affectedBy returns the units that the changed Services were in, or are in now.
 func (u *Units) affectedBy(services model.Services) extent {
-	e := extent{services: map[model.ServiceKey]bool{}, ips: map[netip.Addr]bool{}}
+	added := max(0, services.Len()-u.Services.Len())
+	e := extent{services: make(map[model.ServiceKey]*model.Service, added), ips: make(map[netip.Addr]bool, added)}
 	var queue []netip.Addr
 	for c := range services.Since(u.Services) {
-		e.services[c.Key] = true
+		e.services[c.Key] = c.After
 		for _, svc := range []*model.Service{c.Before, c.After} {
 			if svc != nil {
 				queue = append(queue, svc.Assigned...)
@@ -121,8 +123,8 @@ func (u *Units) affectedBy(services model.Services) extent {
 		}
 		e.ips[ip] = true
 		for _, sharer := range u.ServicesAt(ip) {
-			if !e.services[sharer.Key] {
-				e.services[sharer.Key] = true
+			if _, known := e.services[sharer.Key]; !known {
+				e.services[sharer.Key] = sharer
 				queue = append(queue, sharer.Assigned...)
 			}
 		}
@@ -133,8 +135,8 @@ func (u *Units) affectedBy(services model.Services) extent {
 // replan plans some units together, and replaces their entries in all tables.
 func (u *Units) replan(e extent) {
 	services := make([]*model.Service, 0, len(e.services))
-	for key := range e.services { // sorted below
-		if svc := u.Services.Get(key); svc != nil {
+	for _, svc := range e.services { // sorted below
+		if svc != nil {
 			services = append(services, svc)
 		}
 	}
@@ -168,14 +170,15 @@ func replaced[V any](
 }
 
 // pointedAt returns a table in which the given keys point at r if it has them, and are deleted otherwise.
-func pointedAt[K table.Key[K]](
-	t table.Map[K, *Result], keys map[K]bool, r *Result, has func(K) bool,
+func pointedAt[K table.Key[K], V any](
+	t table.Map[K, *Result], keys map[K]V, r *Result, has func(K) bool,
 ) table.Map[K, *Result] {
 	entries := make(map[K]*Result, len(keys))
 	for key := range keys { // in any order
-		entries[key] = nil
 		if has(key) {
 			entries[key] = r
+		} else {
+			entries[key] = nil
 		}
 	}
 	return t.WithAll(entries)
@@ -201,19 +204,19 @@ func (r *Result) with(services []*model.Service) *Result {
 
 // vips returns the entries of Units.VIPs.
 func (r *Result) vips() map[netip.Addr]*VIP {
-	vips := map[netip.Addr]*VIP{}
 	if r.Self == "" {
-		return vips
+		return nil
 	}
+	local := r.LocalVIPs()
+	vips := make(map[netip.Addr]*VIP, len(local))
 	entry := func(ip netip.Addr) *VIP {
 		if vips[ip] == nil {
 			vips[ip] = &VIP{IP: ip}
 		}
 		return vips[ip]
 	}
-	for ip, port := range r.LocalVIPs() { // in any order
-		entry(ip).Local = true
-		entry(ip).HealthPort = port
+	for ip, port := range local { // in any order
+		vips[ip] = &VIP{IP: ip, Local: true, HealthPort: port}
 	}
 	for ip := range r.LastResortVIPs() { // in any order
 		entry(ip).LastResort = true

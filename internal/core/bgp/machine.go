@@ -152,8 +152,7 @@ func (m *Machine) RestartTime() time.Duration {
 	return m.sent.RestartTime
 }
 
-// Set takes all desired routes, sorted by prefix. They are sent when the session is established. After that, only
-// changes are sent.
+// Set takes all desired routes. They are sent when the session is established. After that, only changes are sent.
 func (m *Machine) Set(routes Routes) { m.table.set(routes) }
 
 // Withhold delays the initial routes and End-of-RIB until a time. The zero time ends the delay. It has no effect once

@@ -70,19 +70,6 @@ func (m Map[K, V]) Get(key K) (value V) {
 	return value
 }
 
-// Floor returns the last entry whose key is not above the given one. The value is zero if there is none.
-func (m Map[K, V]) Floor(key K) (found K, value V) {
-	for n := m.root; n != nil; {
-		if n.key.Compare(key) > 0 {
-			n = n.left
-			continue
-		}
-		found, value = n.key, n.value
-		n = n.right
-	}
-	return found, value
-}
-
 // With returns a Map in which key has this value. The zero V deletes the entry. If that changes nothing, the result
 // is equal to m in the sense of ==.
 func (m Map[K, V]) With(key K, value V) Map[K, V] {

@@ -52,16 +52,9 @@ func (v version) check(t *testing.T) {
 	if got := maps.Collect(v.All()); !maps.Equal(got, v.want) {
 		t.Fatalf("entries %v, want %v", got, v.want)
 	}
-	var floor key
 	for k := range key(keys) {
-		if v.want[k] != 0 {
-			floor = k
-		}
 		if got := v.Get(k); got != v.want[k] {
 			t.Fatalf("Get(%d) = %d in %v", k, got, v.want)
-		}
-		if found, value := v.Floor(k); found != floor || value != v.want[floor] {
-			t.Fatalf("Floor(%d) = %d, %d in %v", k, found, value, v.want)
 		}
 	}
 }

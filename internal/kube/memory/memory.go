@@ -14,6 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -41,6 +42,8 @@ type Memory struct {
 	// loaded means that memos includes those of the store.
 	loaded bool
 	memos  model.Memos
+	// oldest is no later than the time at which the IPs of any memo were freed.
+	oldest time.Time
 	// services are those of the previous reconcile.
 	services snapshot.Table[*corev1.Service]
 }
@@ -136,14 +139,14 @@ func (m *Memory) load() {
 	for _, stored := range m.store.Remembered() {
 		memo := stored.Remembered
 		memo.Freed = stored.Until.Add(-m.window)
-		m.memos = m.memos.With(memo.Key, &memo)
+		m.put(&memo)
 	}
 }
 
 // add stores a memo about IPs that have just been freed.
 func (m *Memory) add(memo model.Remembered, now time.Time) {
 	memo.Freed = now.UTC().Truncate(time.Millisecond)
-	m.memos = m.memos.With(memo.Key, &memo)
+	m.put(&memo)
 }
 
 // Follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after Track
@@ -208,10 +211,21 @@ func (m *Memory) removeRecreated(svc *corev1.Service) {
 	}
 }
 
+func (m *Memory) put(memo *model.Remembered) {
+	m.memos = m.memos.With(memo.Key, memo)
+	m.oldest = pace.Earlier(m.oldest, memo.Freed)
+}
+
 func (m *Memory) removeExpired(now time.Time) {
 	cutoff := now.Add(-m.window)
+	if m.oldest.After(cutoff) {
+		return
+	}
+	m.oldest = time.Time{}
 	for key, memo := range m.memos.All() {
-		if !memo.Freed.After(cutoff) {
+		if memo.Freed.After(cutoff) {
+			m.oldest = pace.Earlier(m.oldest, memo.Freed)
+		} else {
 			m.memos = m.memos.With(key, nil)
 		}
 	}

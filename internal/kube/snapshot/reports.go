@@ -212,7 +212,8 @@ func addSession(s *announce.Sessions, session *v1alpha1.BGPSessionStatus) {
 	for family := range s.Unsent {
 		sends := !slices.Contains(session.UnsentFamilies, model.Family(family).String())
 		if sends {
-			s.Unsent[family] = slices.DeleteFunc(s.Unsent[family], isPeer)
+			// An empty list is nil, so that the result does not depend on the order of the sessions.
+			s.Unsent[family] = slices.Collect(slices.Values(slices.DeleteFunc(s.Unsent[family], isPeer)))
 		} else if firstOfPeer {
 			s.Unsent[family] = sorted.Set(append(s.Unsent[family], session.Peer))
 		}

@@ -20,6 +20,9 @@ type Name = model.ServiceKey
 // NameOf returns the key of an object in a Table.
 func NameOf(obj Object) Name { return Name{Namespace: obj.GetNamespace(), Name: obj.GetName()} }
 
+// CompareNames orders objects by namespace and name.
+func CompareNames[T Object](a, b T) int { return NameOf(a).Compare(NameOf(b)) }
+
 // TableObject is a pointer to an object.
 type TableObject interface {
 	comparable

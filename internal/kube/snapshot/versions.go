@@ -50,8 +50,7 @@ func sameObjects(before, after []Object) bool {
 // SameContent reports whether two versions of a cached object differ in nothing but the resource version. That is so
 // after an update of fields that the cache does not keep, such as a node's heartbeats.
 func SameContent(before, after Object) bool {
-	version := before.GetResourceVersion()
-	if before == after || (version != "" && version == after.GetResourceVersion()) {
+	if before == after {
 		return true
 	}
 	// This runs for every watch event, so the copy is shallow. The decoder gives equal content the same representation.
