@@ -109,7 +109,14 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	}
 	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
 	self.Owners, self.DaemonSet = owners(objs.HeraldPods, r.opts.PodName)
-	in := report.Input{Self: self, Objects: objs, Tables: tables, Plan: p.units, Problems: p.input.Problems, Node: &node}
+	in := report.Input{
+		Self:     self,
+		Objects:  objs,
+		Tables:   tables,
+		Plan:     p.units,
+		Problems: p.input.Problems,
+		Node:     &node,
+	}
 	r.reports.Update(in)
 	var reach report.Reach
 	if r.reports.NeedsReach() {

@@ -4,10 +4,10 @@
 //
 //	any event --> Source (one key) --> Reconcile: Read --> plan --> Writer.Apply
 //
-// A reconciler maps all its watches to one key (source.go, queue.go). Read takes a snapshot from the Manager's cache, which keeps
-// only the fields that planners use (selection.go, transform.go). The reconciler plans what differs from its last
-// snapshot, and from time to time everything (fullplan.go). Writer sends the writes, and backs off for each object
-// separately.
+// A reconciler maps all its watches to one key (source.go, queue.go). Read takes a snapshot from the Manager's cache,
+// which keeps only the fields that planners use (selection.go, transform.go). The reconciler plans what differs from
+// its last snapshot, and from time to time everything (fullplan.go). Writer sends the writes, and backs off for each
+// object separately.
 //
 // NewManager plugs these into controller-runtime's extension points
 // (docs/development/design.md#extensions-to-controller-runtime):

@@ -14,8 +14,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/table"
 )
 
-// State is a plan, and what the node has made of it. The parts are read one after the other, so they may lag behind each
-// other. The zero value is a node without a plan.
+// State is a plan, and what the node has made of it. The parts are read one after the other, so they may lag behind
+// each other. The zero value is a node without a plan.
 type State struct {
 	Plan announce.Units
 	// L2 has the VIPs of the ARP and NDP responder.

@@ -186,7 +186,8 @@ func (s *State) advertised(key model.ServiceKey) []netip.Addr {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(routed.Addresses), func(ip netip.Addr) bool {
-		return !slices.ContainsFunc(routed.Peers, func(peer string) bool { return s.Carriers[peer][model.FamilyOf(ip)] })
+		carries := func(peer string) bool { return s.Carriers[peer][model.FamilyOf(ip)] }
+		return !slices.ContainsFunc(routed.Peers, carries)
 	})
 }
 
