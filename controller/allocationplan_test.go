@@ -131,6 +131,14 @@ func (c *hostedCluster) editService(svc *corev1.Service) {
 	}
 }
 
+// advance makes up to two edits, and lets time pass.
+func (c *hostedCluster) advance() {
+	for range c.IntN(3) {
+		c.edit()
+	}
+	c.now = c.now.Add(5 * time.Second)
+}
+
 // TestPlannerEqualsFullPlan compares the writes of each reconcile with those of a plan of the whole cluster. Some
 // writes are lost, some versions are never read, and the caches are relisted.
 func TestPlannerEqualsFullPlan(t *testing.T) {
@@ -143,10 +151,7 @@ func TestPlannerEqualsFullPlan(t *testing.T) {
 		remembering := memory.New(time.Minute, &memoStore{})
 		var tables snapshot.Tables
 		for step := range 100 {
-			for range c.IntN(3) {
-				c.edit()
-			}
-			c.now = c.now.Add(5 * time.Second)
+			c.advance()
 			if c.IntN(20) == 0 { // a relist that replaces every object
 				tables = snapshot.Tables{}
 				c.objs.Services = deepCopies(c.objs.Services)

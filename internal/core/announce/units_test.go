@@ -172,6 +172,16 @@ func wantTables(t *testing.T, units *announce.Units, full *announce.Result) {
 	}
 }
 
+// sharedIPs counts the IPs with several Services.
+func sharedIPs(units *announce.Units) (n int) {
+	for ip := range units.ByIP.Keys() {
+		if len(units.ServicesAt(ip)) > 1 {
+			n++
+		}
+	}
+	return n
+}
+
 // TestUnitsEqualFullPlan compares the units with the full plan in random histories. Updates skip versions of the
 // Services, and the configuration sometimes changes.
 func TestUnitsEqualFullPlan(t *testing.T) {
@@ -200,14 +210,12 @@ func TestUnitsEqualFullPlan(t *testing.T) {
 				if !reflect.DeepEqual(got, want) {
 					t.Fatalf("seed %d, step %d, %s:\n got %+v\nwant %+v", seed, step, svc.Key, got, want)
 				}
-				if slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool { return len(units.ServicesAt(ip)) > 1 }) {
-					shared++
-				}
 			}
+			shared += sharedIPs(units)
 		}
 	}
 	if shared < 1000 {
-		t.Errorf("only %d of the compared Services shared an IP", shared)
+		t.Errorf("only %d of the compared IPs were shared", shared)
 	}
 }
 

@@ -84,6 +84,15 @@ func (w *world) editServices() {
 	}
 }
 
+// somePromise sometimes returns an IP that a write in flight may give to a Service.
+func (w *world) somePromise() []model.Remembered {
+	if len(w.services) == 0 || w.IntN(4) > 0 {
+		return nil
+	}
+	ips := []netip.Addr{netip.MustParseAddr(w.four())}
+	return []model.Remembered{{Key: w.services[w.IntN(len(w.services))].Key, Addresses: ips}}
+}
+
 // TestAllocatorEqualsPlan compares the two over random histories. Some plans are not carried out, and the Allocator
 // does not see every version.
 func TestAllocatorEqualsPlan(t *testing.T) {
@@ -96,11 +105,7 @@ func TestAllocatorEqualsPlan(t *testing.T) {
 			for range w.IntN(3) {
 				w.editServices()
 			}
-			var promised []model.Remembered
-			if len(w.services) > 0 && w.IntN(4) == 0 {
-				ips := []netip.Addr{netip.MustParseAddr(w.four())}
-				promised = append(promised, model.Remembered{Key: w.services[w.IntN(len(w.services))].Key, Addresses: ips})
-			}
+			promised := w.somePromise()
 			snap := w.snapshot()
 			got, planned := f.plan(snap, promised)
 			want := ipam.Plan(f.input.Snapshot(&snap))
