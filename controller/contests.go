@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -85,7 +86,7 @@ func (cs *contests) follow(services []model.Service, plan *ipam.Result, writes [
 	}
 	for i := range writes {
 		w := &writes[i]
-		note := onRevoked[model.ServiceKey{Namespace: w.Object.GetNamespace(), Name: w.Object.GetName()}]
+		note := onRevoked[snapshot.NameOf(w.Object)]
 		if note == nil || (!w.Revokes && w.Fallback == nil) {
 			continue
 		}

@@ -41,7 +41,7 @@ type reportFollower struct {
 
 // updateL2 takes the current ServiceL2Status objects, and adds the Services of those that differ to changed.
 func (f *reportFollower) updateL2(l2 snapshot.Table[*v1beta1.ServiceL2Status], changed serviceSet) {
-	f.l2ByService.Update(l2, reportedService, changed)
+	f.l2ByService.Update(l2, snapshot.ReportedService, changed)
 	if f.l2ByNode == nil {
 		f.l2ByNode = map[model.NodeName]sets.Set[*v1beta1.ServiceL2Status]{}
 	}
@@ -99,7 +99,7 @@ func (f *reportFollower) updateNodes(
 	}
 	if concernsAll {
 		for s := range f.l2.Values() { // a report may outlive its Service
-			changed[reportedService(s)] = true
+			changed[snapshot.ReportedService(s)] = true
 		}
 	}
 	return concernsAll
@@ -168,8 +168,4 @@ func (f *reportFollower) differences(other *reportFollower) (names []string) {
 // reporter returns the node whose speaker has written a report object.
 func reporter(obj snapshot.Object) model.NodeName {
 	return model.NodeName(obj.GetLabels()[api.LabelNode])
-}
-
-func reportedService(s *v1beta1.ServiceL2Status) model.ServiceKey {
-	return snapshot.ReportedPart(s).Service
 }

@@ -62,7 +62,7 @@ func (t *serviceTracker) update(in *Input) {
 	t.ofMetalLB += addedByMetalLB(in.Self, in.Tables.L2Statuses, t.tables.L2Statuses)
 	t.ofMetalLB += addedByMetalLB(in.Self, in.Tables.BGPStatuses, t.tables.BGPStatuses)
 	t.tables = in.Tables
-	t.l2Statuses.Update(in.Tables.L2Statuses, serviceOfL2Status, t.open)
+	t.l2Statuses.Update(in.Tables.L2Statuses, snapshot.ReportedService, t.open)
 	t.bgpStatuses.Update(in.Tables.BGPStatuses, serviceOfBGPStatus, t.open)
 
 	// The description of a conflict depends on much else, so its Services stay open until it has ended.
@@ -112,10 +112,6 @@ func addedByMetalLB[T snapshot.TableObject](self status.Speaker, current, old sn
 		}
 	}
 	return added
-}
-
-func serviceOfL2Status(s *v1beta1.ServiceL2Status) model.ServiceKey {
-	return snapshot.ReportedPart(s).Service
 }
 
 func serviceOfBGPStatus(s *v1beta1.ServiceBGPStatus) model.ServiceKey {

@@ -189,6 +189,9 @@ func ReportedPart(s *v1beta1.ServiceL2Status) model.Part {
 	return part
 }
 
+// ReportedService returns the Service that a ServiceL2Status is about.
+func ReportedService(s *v1beta1.ServiceL2Status) model.ServiceKey { return ReportedPart(s).Service }
+
 // sessionReports returns the established BGP sessions of each node.
 func sessionReports(objs []*v1alpha1.BGPSession) map[model.NodeName]announce.Sessions {
 	out := map[model.NodeName]announce.Sessions{}
