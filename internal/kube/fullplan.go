@@ -4,7 +4,6 @@ package kube
 
 import (
 	"log/slog"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -14,9 +13,6 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
-
-// fullPlanPeriod is the longest time between two full plans.
-const fullPlanPeriod = 10 * time.Minute
 
 // FullPlans tells a reconciler that plans only what has changed when to plan everything as well. The reconciler adopts
 // the full plan, so a bug in its bookkeeping does not last, and shows in a metric. Only Request may be called
@@ -36,9 +32,6 @@ func NewFullPlans(reconciler string, metrics *telemetry.ClientMetrics, log *slog
 	return &FullPlans{reconciler: reconciler, metrics: metrics, log: log, trigger: latest.NewSignal()}
 }
 
-// schedule sets the next due time. The jitter spreads the nodes out.
-func (f *FullPlans) schedule() { f.due = time.Now().Add(fullPlanPeriod - rand.N(fullPlanPeriod/10)) }
-
 // Request makes a full plan due now. It does not block.
 func (f *FullPlans) Request() {
 	f.requested.Store(true)
@@ -54,7 +47,7 @@ func (f *FullPlans) CheckIfDue(check func() (differences []string)) (requeueAfte
 	fullPlans := f.metrics.FullPlans.WithLabelValues(f.reconciler) // the first calls create the series
 	corrected := f.metrics.PlanDifferences.WithLabelValues(f.reconciler)
 	if f.due.IsZero() {
-		f.schedule() // the first plan is a full one anyway, however long the replica was on standby
+		f.due = nextResync() // the first plan is a full one anyway, however long the replica was on standby
 	}
 	if f.requested.Swap(false) || !time.Now().Before(f.due) {
 		differences := check()
@@ -65,7 +58,7 @@ func (f *FullPlans) CheckIfDue(check func() (differences []string)) (requeueAfte
 		}
 		corrected.Add(float64(len(differences)))
 		fullPlans.Inc()
-		f.schedule()
+		f.due = nextResync()
 	}
 	return max(time.Until(f.due), time.Nanosecond)
 }

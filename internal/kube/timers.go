@@ -2,7 +2,10 @@
 
 package kube
 
-import "time"
+import (
+	"math/rand/v2"
+	"time"
+)
 
 // Timeouts and retry intervals for requests to the API server.
 const (
@@ -19,6 +22,9 @@ const (
 	// the API server next to nothing.
 	pollInterval = 2 * time.Second
 
-	// resyncPeriod is the longest interval between reconciles when there are no events.
+	// resyncPeriod is the longest interval between full plans, and between reconciles when there are no events.
 	resyncPeriod = 10 * time.Minute
 )
+
+// nextResync returns a time up to resyncPeriod from now. The jitter spreads replicas and nodes out.
+func nextResync() time.Time { return time.Now().Add(resyncPeriod - rand.N(resyncPeriod/10)) }
