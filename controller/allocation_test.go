@@ -55,7 +55,7 @@ func (f *fakeCluster) Read(ctx context.Context, kinds []client.Object) (snapshot
 	if err != nil {
 		return snapshot.Objects{}, snapshot.Tables{}, err
 	}
-	objs, f.tables = f.tables.TakeFrom(objs)
+	objs, f.tables = splitTables(objs, f.tables)
 	return objs, f.tables, nil
 }
 
@@ -115,7 +115,7 @@ func newController(f *fakeCluster) *allocationReconciler {
 
 // inputOf returns what a reconcile reads from a cache with these objects.
 func inputOf(objs snapshot.Objects, frozenPools ...string) allocationInput {
-	objs, tables := snapshot.Tables{}.TakeFrom(objs)
+	objs, tables := splitTables(objs, snapshot.Tables{})
 	return allocationInput{objs: objs, services: tables.Services, frozenPools: frozenPools}
 }
 

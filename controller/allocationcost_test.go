@@ -45,7 +45,7 @@ func newAllocatedCluster(tb testing.TB, services, deleted int) *allocatedCluster
 	c.r.cache = c
 	c.r.writer = c
 	c.r.memory = memory.New(time.Hour, &memoStore{})
-	c.objs, c.tables = c.tables.TakeFrom(objs)
+	c.objs, c.tables = splitTables(objs, c.tables)
 	c.reconcile()
 	for _, svc := range objs.Services[services:] {
 		c.tables.Services = c.tables.Services.With(snapshot.NameOf(svc), nil)

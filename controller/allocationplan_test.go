@@ -157,7 +157,7 @@ func TestPlannerEqualsFullPlan(t *testing.T) {
 				c.objs.Services = deepCopies(c.objs.Services)
 			}
 			in := allocationInput{now: c.now}
-			in.objs, tables = tables.TakeFrom(c.objs)
+			in.objs, tables = splitTables(c.objs, tables)
 			in.services = tables.Services
 			in.memos = remembering.Track(in.services, c.now)
 			got := planner.plan(in)

@@ -57,7 +57,7 @@ func newLargeCluster(tb testing.TB, services, nodes int) *largeCluster {
 
 	c := &largeCluster{now: time.Unix(1_800_000_000, 0)}
 	c.r.opts.Namespace = meta.Namespace
-	c.objs, c.tables = c.tables.TakeFrom(objs)
+	c.objs, c.tables = splitTables(objs, c.tables)
 	for range 2 {
 		if writes := c.reconcile(); len(writes) > 0 {
 			tb.Fatalf("%d writes, such as %s", len(writes), writes[0].Patch)

@@ -210,7 +210,7 @@ func TestAnnouncementsEqualFreshStart(t *testing.T) {
 		for step := range 150 {
 			h.change()
 			var objs snapshot.Objects
-			objs, tables = tables.TakeFrom(h.objs)
+			objs, tables = splitTables(h.objs, tables)
 			if h.oneIn(4) {
 				continue // the reconcilers skip this version
 			}

@@ -107,7 +107,7 @@ func (s *announceFixture) cached() (objs snapshot.Objects, tables snapshot.Table
 		}
 		list.Set(items)
 	}
-	objs, s.tables = s.tables.TakeFrom(objs)
+	objs, s.tables = splitTables(objs, s.tables)
 	return objs, s.tables
 }
 

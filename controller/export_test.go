@@ -32,3 +32,6 @@ func (p Planner) Plan(
 
 // DescribeWrites returns all that the Writer sends or records for each write.
 var DescribeWrites = describeWrites
+
+// SplitTables returns objects as a cache would.
+var SplitTables = splitTables

@@ -215,7 +215,7 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	r.recordDeletions(w, b.services)
 	objs := b.objects(states)
 	var config snapshot.Objects
-	config, r.tables = r.tables.TakeFrom(objs)
+	config, r.tables = controller.SplitTables(objs, r.tables)
 	var writes []status.Write
 	writes, b.remembered = r.planner.Plan(config, r.tables, r.memory.Track(r.tables.Services, w.now), open, w.now)
 	b.deletions = r.knownDeletions(b.services)

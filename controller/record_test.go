@@ -87,7 +87,7 @@ func (c *recordCluster) reconcile() {
 	for range 3 {
 		snap, problems := snapshot.Build(c.objs, a.opts.Options)
 		c.apply(status.Controller(c.objs, ipam.Plan(snap), problems, status.ControllerOptions{Namespace: ns, Now: now}))
-		objs, tables := snapshot.Tables{}.TakeFrom(c.objs)
+		objs, tables := splitTables(c.objs, snapshot.Tables{})
 		c.apply(a.decide(objs, tables, now).writes)
 		now = now.Add(announce.Debounce)
 	}

@@ -126,7 +126,10 @@ func newBenchSpeaker(tb testing.TB, n int, byBGP bool) *benchSpeaker {
 		tb.Fatal(err)
 	}
 	t := &benchSpeaker{speaker: s}
-	t.objs, t.tables = t.tables.TakeFrom(benchCluster(n, byBGP))
+	objs := benchCluster(n, byBGP)
+	t.objs = snapshot.Tables{}.AddTo(objs) // clears the kinds that are kept in tables
+	t.tables.Services = snapshot.Relisted(t.tables.Services, objs.Services)
+	t.tables.EndpointSlices = snapshot.Relisted(t.tables.EndpointSlices, objs.EndpointSlices)
 	t.plan()
 	return t
 }

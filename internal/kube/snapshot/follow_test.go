@@ -26,9 +26,9 @@ func TestOnlyRelevantEndpointsChangeServices(t *testing.T) {
 	inner, cluster, local := svc("inner"), svc("cluster"), svc("local")
 	inner.Spec.Type = corev1.ServiceTypeClusterIP
 	local.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
-	objs := snapshot.Objects{Services: []*corev1.Service{inner, cluster, local}}
+	var tables snapshot.Tables
+	tables.Services = snapshot.Relisted(tables.Services, []*corev1.Service{inner, cluster, local})
 	var follower snapshot.ServiceFollower
-	_, tables := snapshot.Tables{}.TakeFrom(objs)
 	before := follower.Update(tables, nil, snapshot.Options{})
 	for _, step := range []struct {
 		what, service string
@@ -51,8 +51,7 @@ func TestOnlyRelevantEndpointsChangeServices(t *testing.T) {
 		if step.node != "" {
 			s.Endpoints = []discoveryv1.Endpoint{endpointOf('r', step.ip, step.node)}
 		}
-		objs.EndpointSlices = []*discoveryv1.EndpointSlice{s}
-		_, tables = tables.TakeFrom(objs)
+		tables.EndpointSlices = snapshot.Relisted(tables.EndpointSlices, []*discoveryv1.EndpointSlice{s})
 		after := follower.Update(tables, nil, snapshot.Options{})
 		if changed := after != before; changed != step.changes {
 			t.Errorf("%s: changed %v, want %v", step.what, changed, step.changes)

@@ -125,7 +125,8 @@ func TestServiceFollowerEqualsBuild(t *testing.T) {
 			objs := h.objs
 			objs.Services = shuffled(h.random, objs.Services)[h.IntN(2):] // objects disappear, and come back
 			objs.EndpointSlices = shuffled(h.random, objs.EndpointSlices)[h.IntN(2):]
-			_, tables = tables.TakeFrom(objs)
+			tables.Services = snapshot.Relisted(tables.Services, objs.Services)
+			tables.EndpointSlices = snapshot.Relisted(tables.EndpointSlices, objs.EndpointSlices)
 			if h.IntN(4) == 0 {
 				continue // the follower skips this version
 			}

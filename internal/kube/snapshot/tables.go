@@ -50,15 +50,6 @@ func Relisted[T TableObject](old Table[T], objs []T) Table[T] {
 	return old.Like(table.Of(byName), func(a, b T) bool { return reflect.DeepEqual(a, b) })
 }
 
-// TakeFrom is the inverse of AddTo: it makes tables of the lists in o, with Relisted, and returns the other lists.
-func (t Tables) TakeFrom(o Objects) (Objects, Tables) {
-	t.Services = Relisted(t.Services, o.Services)
-	t.EndpointSlices = Relisted(t.EndpointSlices, o.EndpointSlices)
-	t.L2Statuses = Relisted(t.L2Statuses, o.L2Statuses)
-	t.BGPStatuses = Relisted(t.BGPStatuses, o.BGPStatuses)
-	return Tables{}.AddTo(o), t
-}
-
 // AddTo returns o with the content of the tables in its lists.
 func (t Tables) AddTo(o Objects) Objects {
 	o.Services = slices.Collect(t.Services.Values())
