@@ -167,7 +167,7 @@ func TestSessionsOfOnePeer(t *testing.T) {
 		got := snapshot.Reports(snapshot.Objects{BGPSessions: tt.sessions}).Sessions["n1"]
 		if diff := cmp.Diff([][]string{{"tor"}, nil, tt.unsent}, [][]string{
 			got.Up, got.Unsent[model.IPv4], got.Unsent[model.IPv6],
-		}, cmpopts.EquateEmpty()); diff != "" {
+		}); diff != "" {
 			t.Errorf("case %d (-want +got):\n%s", i, diff)
 		}
 	}
