@@ -68,14 +68,15 @@ func (k *cachedKind) hasSynced() bool {
 }
 
 // objects returns the objects of an informer and the tombstones, sorted by name and without copying them. Until one
-// changes, it returns the same slice.
+// changes, it normally returns the same slice.
 func (k *cachedKind) objects() []snapshot.Object {
 	current := &objectList{version: k.store().LastStoreSyncResourceVersion()}
 	if k.tombstones != nil {
 		current.tombstones = k.tombstones.revision.Load()
 	}
 	last := k.lastList.Load()
-	if last != nil && last.version != "" && last.version == current.version && last.tombstones == current.tombstones {
+	sameVersion := last != nil && last.version == current.version && last.tombstones == current.tombstones
+	if sameVersion && current.version != "" && k.notRelistedSince(last) {
 		return last.objects
 	}
 	stored := func() (objects []snapshot.Object) {
@@ -92,6 +93,16 @@ func (k *cachedKind) objects() []snapshot.Object {
 	slices.SortFunc(current.objects, snapshot.CompareNames)
 	k.lastList.Store(current)
 	return current.objects
+}
+
+// notRelistedSince reports whether the store is known not to have been refilled since a list was made. The version
+// cannot tell, because versions repeat after an etcd restore. A relist replaces every object, so one check is enough.
+func (k *cachedKind) notRelistedSince(list *objectList) bool {
+	if len(list.objects) == 0 {
+		return false
+	}
+	first := list.objects[0]
+	return k.get(client.ObjectKeyFromObject(first)) == first
 }
 
 // get returns an object without copying it, or nil.
