@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -57,6 +58,27 @@ func TestOnlyRelevantEndpointsChangeServices(t *testing.T) {
 			t.Errorf("%s: changed %v, want %v", step.what, changed, step.changes)
 		}
 		before = after
+	}
+}
+
+// TestChangedPortReachesService changes nothing but the port of an EndpointSlice. Speakers probe that port while a Pod
+// terminates.
+func TestChangedPortReachesService(t *testing.T) {
+	t.Parallel()
+	local := svc("local")
+	local.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	var tables snapshot.Tables
+	tables.Services = snapshot.Relisted(tables.Services, []*corev1.Service{local})
+	var follower snapshot.ServiceFollower
+	for _, port := range []uint16{8080, 9090} {
+		s := slice("local", discoveryv1.AddressTypeIPv4, endpointOf('t', "10.1.0.1", "n1"))
+		s.Ports = []discoveryv1.EndpointPort{{Port: new(int32(port))}}
+		tables.EndpointSlices = snapshot.Relisted(tables.EndpointSlices, []*discoveryv1.EndpointSlice{s})
+		got := follower.Update(tables, nil, snapshot.Options{}).Get(snapshot.NameOf(local)).TerminatingPorts["n1"]
+		want := []netip.AddrPort{netip.AddrPortFrom(netip.MustParseAddr("10.1.0.1"), port)}
+		if !slices.Equal(got, want) {
+			t.Errorf("the terminating ports are %v, want %v", got, want)
+		}
 	}
 }
 
