@@ -6,12 +6,14 @@ package speaker
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -117,6 +119,21 @@ func TestTornChange(t *testing.T) {
 	if _, err := decodeInput(bytes.NewReader(file), "n1", currentBoot()); err == nil {
 		t.Error("a damaged change is accepted")
 	}
+}
+
+// TestFailingAppend checks that a change that cannot be appended is saved in a new file.
+func TestFailingAppend(t *testing.T) {
+	t.Parallel()
+	s := newSaving(t)
+	s.put("a", 1)
+	s.save(t)
+
+	// A socket cannot be opened, even by root, but its modification time can be set.
+	if err := errors.Join(os.Remove(s.path), syscall.Mknod(s.path, syscall.S_IFSOCK|0o600, 0)); err != nil {
+		t.Fatal(err)
+	}
+	s.put("b", 2)
+	wantSaved(t, s.save(t), s.input)
 }
 
 func TestAppendedInputHasNoPassword(t *testing.T) {
