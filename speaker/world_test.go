@@ -59,6 +59,7 @@ type world struct {
 	statusLimit int32
 	disk        string // where speakers save their plans; empty: nowhere
 	noRules     bool   // kube-proxy has not programmed any Service, so the readiness gate holds all VIPs back
+	logLevel    slog.Level
 }
 
 type worldNode struct {
@@ -68,7 +69,7 @@ type worldNode struct {
 	routers    *worldRoutes
 	interfaces *fake.Interfaces
 	speaker    *speaker
-	log        *bytes.Buffer // of warnings; read it when the speaker is idle
+	log        *bytes.Buffer // at world.logLevel; read it when the speaker is idle
 	stop       context.CancelFunc
 	done       chan error
 	strictRPF  atomic.Bool // whether all interfaces have rp_filter=1
@@ -150,6 +151,7 @@ func newWorld(t *testing.T, names ...model.NodeName) *world {
 	w := &world{
 		t: t, api: newFakeAPI(), network: &fake.Network{}, names: names, alive: map[model.NodeName]*worldNode{},
 		up: map[model.NodeName]bool{}, carrier: map[model.NodeName]bool{}, statusLimit: 100,
+		logLevel: slog.LevelWarn,
 	}
 	own := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: worldNamespace, Name: name} }
 	for _, name := range []string{"l2advertisements", "bgpadvertisements"} { // asked for when an object is gone
@@ -288,7 +290,7 @@ func (w *world) start(name model.NodeName) {
 		o.SavedPlanMaxAge = time.Hour
 	}
 	notify := newSignals()
-	log := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: w.logLevel}))
 	mgr, objects, err := newManager(
 		&rest.Config{
 			Host:          "http://api",
