@@ -8,8 +8,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/controlplane"
@@ -32,8 +34,6 @@ type kernel struct {
 	unsupported controlplane.Unsupported
 	// desired takes the whole desired state. Until the first value, the kernel stays as the previous process left it.
 	desired latest.Value[[]controlplane.Translation]
-	// disturbed is signalled when another program may have removed something.
-	disturbed latest.Signal
 	// reports has the result of the last reconcile.
 	reports latest.Value[controlplane.KernelState]
 }
@@ -60,15 +60,18 @@ func newKernel(unsupported controlplane.Unsupported) *kernel {
 	return &kernel{
 		unsupported: unsupported,
 		desired:     latest.New[[]controlplane.Translation](),
-		disturbed:   latest.NewSignal(),
 		reports:     latest.New[controlplane.KernelState](),
 	}
 }
 
-// run works until ctx ends, and leaves everything in place. It always returns nil.
-func (k *kernel) run(ctx context.Context) error {
-	ticker := time.NewTicker(kernelSyncInterval)
-	defer ticker.Stop()
+// run works until ctx ends, and leaves everything in place. It restores what another program removes as soon as the
+// kernel reports it, and also reconciles on each tick. It always returns nil.
+func (k *kernel) run(ctx context.Context, ticks <-chan time.Time, log *slog.Logger) error {
+	disturbed := latest.NewSignal()
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	watcher.Go(func() { _ = netlink.WatchRules(ctx, disturbed, log) }) // it always returns nil
+
 	var setup *kernelSetup
 	for {
 		select {
@@ -79,13 +82,13 @@ func (k *kernel) run(ctx context.Context) error {
 				setup = newKernelSetup(next, k.unsupported)
 				k.reports.Put(setup.reconcile())
 			}
-		case <-k.disturbed:
+		case <-disturbed:
 			// After a failed write, leave retries to the ticker. Each write signals disturbed itself, so retrying here
 			// would loop.
 			if setup != nil && setup.complete && !setup.present() {
 				k.reports.Put(setup.reconcile())
 			}
-		case <-ticker.C:
+		case <-ticks:
 			if setup != nil {
 				k.reports.Put(setup.reconcile())
 			}

@@ -9,16 +9,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
@@ -240,30 +243,53 @@ func TestNoSecondOwner(t *testing.T) {
 	}
 }
 
-// TestRestoresImmediately: the restoration does not wait for a timer. With one, each round would take
-// kernelSyncInterval.
+// TestRestoresImmediately checks that the rules and routes are restored without waiting for a tick: there is none.
 func TestRestoresImmediately(t *testing.T) {
 	t.Parallel()
-	first, _, _ := pair(newLAN(t))
-	first.awaitKernel()
-	const rounds = 3
-	damages := []string{
+	netns.RequirePacketRewriting(t)
+	node := &host{lan: &lan{t: t}, name: "the node", ns: netns.Host(t)}
+	netns.Veth(t, node.ns, "eth0", netns.New(t), "eth0")
+	var translations []controlplane.Translation
+	for i, own := range []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24"), netip.MustParsePrefix("2001:db8::11/64")} {
+		node.ns.AddAddr(t, "eth0", own)
+		translations = append(translations, controlplane.Translation{
+			From:      addresses[i],
+			To:        own.Addr(),
+			APIPort:   controlplane.DefaultAPIPort,
+			NodePorts: controlplane.DefaultNodePorts(),
+			Interface: "eth0",
+			Local:     controlplane.ToSelf,
+		})
+	}
+	k := newKernel(probeKernel(addresses))
+	var running sync.WaitGroup
+	running.Go(func() { _ = k.run(t.Context(), nil, slog.Default()) })
+	t.Cleanup(running.Wait)
+	awaitWrite := func(cause string) {
+		t.Helper()
+		select {
+		case state := <-k.reports:
+			if err := errors.Join(state.RulesErr, state.RoutesErr); err != nil {
+				t.Fatalf("after %s: %v", cause, err)
+			}
+		case <-time.After(netns.Timeout):
+			t.Fatalf("nothing was written after %s", cause)
+		}
+		node.awaitKernel()
+	}
+
+	k.desired.Put(translations)
+	awaitWrite("the start")
+	for _, damage := range []string{
 		"nft flush ruleset",
 		"nft delete table arp herald",
 		"ip link delete herald0",
 		"ip route delete local 2001:db8::9 table local",
-	}
-	begun := time.Now()
-	for range rounds {
-		for _, damage := range damages {
-			words := strings.Fields(damage)
-			if out, err := first.exec(words[0], words[1:]...); err != nil {
-				t.Fatalf("%s: %v: %s", damage, err, out)
-			}
-			first.awaitKernel()
+	} {
+		words := strings.Fields(damage)
+		if out, err := node.exec(words[0], words[1:]...); err != nil {
+			t.Fatalf("%s: %v: %s", damage, err, out)
 		}
-	}
-	if took := time.Since(begun); took >= time.Duration(rounds*len(damages)-2)*kernelSyncInterval {
-		t.Errorf("it took %v", took)
+		awaitWrite(damage)
 	}
 }

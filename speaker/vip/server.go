@@ -25,7 +25,6 @@ import (
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/localapi"
-	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/driver/tickle"
 	"github.com/heraldlb/herald/internal/latest"
@@ -71,10 +70,10 @@ func (d *daemon) serve(ctx context.Context) error {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	for _, run := range []func(context.Context) error{s.apiServer.Run, s.kernel.run, s.hellos.Run, s.sessions.Run} {
+	for _, run := range []func(context.Context) error{s.apiServer.Run, s.hellos.Run, s.sessions.Run} {
 		g.Go(func() error { return run(ctx) })
 	}
-	g.Go(func() error { return netlink.WatchRules(ctx, s.kernel.disturbed, d.logger("netlink")) })
+	g.Go(func() error { return s.kernel.run(ctx, time.Tick(kernelSyncInterval), d.logger("netlink")) })
 	g.Go(func() error { return d.watchSecrets(ctx, inUse) })
 	g.Go(func() error {
 		if len(d.cfg.Routers) == 0 {
