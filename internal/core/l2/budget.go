@@ -53,6 +53,15 @@ func (w *window) count(now time.Time) int {
 	return len(*w)
 }
 
+// emptyAt returns when all packets will have left the window. It is after now, even if they already have.
+func (w *window) emptyAt(now time.Time) time.Time {
+	newest := now
+	if w.count(now) > 0 {
+		newest = (*w)[len(*w)-1]
+	}
+	return newest.Add(time.Second + time.Nanosecond)
+}
+
 // add records packets that are sent now.
 func (w *window) add(now time.Time, packets int) {
 	for range packets {
@@ -123,21 +132,32 @@ func (m *Machine) allows(now time.Time, ip netip.Addr, packets int, p priority) 
 	}
 	rate := min(m.cfg.Rate, m.cfg.share())
 	quiet := max(quietRate, int(packetsPerNewVIP*float64(b.newVIPs)))
+	refreshRate := max(rate/20, packetsPerRefresh)
 	switch p {
 	case urgentPriority:
 		return announcements <= rate
 	case repeatPriority:
 		rate /= 2
+		// On a node with many VIPs, the refreshes alone would otherwise keep all repeats waiting.
+		quiet += max(0, min(m.quietRefreshes(b), refreshRate)-quietRefreshRate)
 	case refreshPriority:
-		rate = max(rate/20, packetsPerRefresh)
-		// Refreshes are not spread perfectly evenly, so allow twice their average rate.
-		quiet = max(quietRefreshRate, int(2*packetsPerRefresh*time.Duration(b.vips)*time.Second/m.cfg.Refresh))
+		rate = refreshRate
+		quiet = m.quietRefreshes(b)
 	}
 	// The first announcement in each second is exempt from the soft limit. Otherwise, continuous liveness probes, as on
 	// a network that drops NDP, would starve the announcements.
 	firstInSecond := announcements == packets
 	isQuiet := announcements+b.livenessProbes.count(now) <= quiet
 	return announcements <= rate && (isQuiet || firstInSecond)
+}
+
+// quietRefreshes returns the soft limit for refreshes. They are not spread perfectly evenly, so it is twice their
+// average rate.
+func (m *Machine) quietRefreshes(b *budget) int {
+	if m.cfg.Refresh == 0 {
+		return 0
+	}
+	return max(quietRefreshRate, int(2*packetsPerRefresh*time.Duration(b.vips)*time.Second/m.cfg.Refresh))
 }
 
 // AdmitProbe reports whether a liveness probe may be sent now, to test whether another host is reachable. ARP probes

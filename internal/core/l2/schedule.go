@@ -163,8 +163,8 @@ func (m *Machine) mustWait(now time.Time, t *target) (wait bool, until time.Time
 	switch {
 	case m.allows(now, t.IP, m.packetsDue(now, t), p):
 		return false, time.Time{}
-	case p == refreshPriority: // a node with thousands of VIPs must not wake up all the time
-		return true, now.Add(refreshGrid / 2)
+	case p == refreshPriority: // a node with thousands of VIPs must not wake up for each packet that the budget frees
+		return true, m.budgetFor(t.IP).announcements.emptyAt(now)
 	}
 	return true, now.Add(budgetRetry)
 }

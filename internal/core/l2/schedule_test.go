@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -358,5 +359,45 @@ func TestRefreshDuringLivenessProbes(t *testing.T) {
 	}
 	if refreshes == 0 {
 		t.Error("no ARP packet in two minutes")
+	}
+}
+
+// On a node with thousands of VIPs, refreshes use up their budget all the time. A new VIP must still send its burst.
+func TestBurstAmongRefreshes(t *testing.T) {
+	t.Parallel()
+	m := New(DefaultConfig())
+	w := manyVIPs(4000)
+	m.set(start, w)
+	now := start.Add(5*time.Minute + 300*time.Millisecond)
+	sent(m, now)
+
+	w.VIPs = append(w.VIPs, on(netip.MustParseAddr("198.51.100.1"), eth0))
+	m.set(now, w)
+	announcements := slices.DeleteFunc(sent(m, now.Add(6*time.Second)), func(line string) bool {
+		return !strings.Contains(line, "reply 198.51.100.1 ")
+	})
+	if len(announcements) != len(m.cfg.Repeats) {
+		t.Errorf("got %q, want one for each of %v", announcements, m.cfg.Repeats)
+	}
+}
+
+// Refreshes that wait for the budget wake the node about once a second, and use all of it.
+func TestWakeupsForRefreshes(t *testing.T) {
+	t.Parallel()
+	m := New(DefaultConfig())
+	m.set(start, manyVIPs(10_000))
+	from := start.Add(5 * time.Minute)
+	sent(m, from)
+
+	const seconds = 60
+	wakeups := map[time.Time]bool{}
+	packets := 0
+	for now := m.Next(); now.Before(from.Add(seconds * time.Second)); now = m.Next() {
+		wakeups[now] = true
+		packets += len(m.Tick(now, nil))
+	}
+	bothProtocols := 2 * m.cfg.Rate / 20
+	if len(wakeups) > 2*seconds || packets < bothProtocols*(seconds-1) {
+		t.Errorf("%d wakeups sent %d packets in %d seconds", len(wakeups), packets, seconds)
 	}
 }
