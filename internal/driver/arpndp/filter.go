@@ -87,12 +87,13 @@ func (in *filterInput) passList(interfaces []int, all bool) *passList {
 type passList struct {
 	interfaces []int
 	spans      []ipspan.Span
-	// foreign has the IPs whose announcements and conflict checks are dropped nevertheless; see foreign.go.
+	// foreign has the IPs whose announcements and conflict checks are dropped nevertheless; see foreign.go. It may
+	// be nil.
 	foreign bitmap
 }
 
 func (l *passList) equal(other *passList) bool {
-	return l.foreign == other.foreign &&
+	return slices.Equal(l.foreign, other.foreign) &&
 		slices.Equal(l.spans, other.spans) &&
 		slices.Equal(l.interfaces, other.interfaces)
 }
@@ -102,11 +103,11 @@ func assemble(protocol int, l *passList) ([]bpf.RawInstruction, error) {
 	program := onlyInterfaces(l.interfaces)
 	if protocol == unix.ETH_P_ARP {
 		replies := passReplies(offsetARPOperation, 2, arpOperationReply)
-		program = slices.Concat(program, replies, dropForeignARP(&l.foreign), filterARP(l.spans))
+		program = slices.Concat(program, replies, dropForeignARP(l.foreign), filterARP(l.spans))
 	} else {
 		replies := passReplies(offsetICMPv6Type, 1, icmpAdvertisement)
 		program = slices.Concat(program, onlyICMP(), replies, passLinkProbes())
-		program = slices.Concat(program, dropForeignNDP(&l.foreign), filterNDP(l.spans))
+		program = slices.Concat(program, dropForeignNDP(l.foreign), filterNDP(l.spans))
 	}
 	filter, err := bpf.Assemble(program)
 	if err != nil {

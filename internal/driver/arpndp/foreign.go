@@ -22,19 +22,28 @@ import (
 // its index, and then tests one bit of that word.
 
 const (
-	// slots is the size of the bitmap. IPs whose last 13 bits are equal share a slot. Each word takes up to three
-	// instructions, and while a filter is replaced, two must fit into net.core.optmem_max: 20 KB on older kernels.
-	slots    = 1 << 13
+	// slots is the size of the bitmap. IPs whose last 14 bits are equal share a slot. Each word takes up to three
+	// instructions, unless its neighbors are the same.
+	slots    = 1 << 14
 	wordBits = 32
 )
 
-// bitmap has one bit for each slot.
-type bitmap [slots / wordBits]uint32
+// bitmap has one bit for each slot. Its length is a power of two.
+type bitmap []uint32
+
+// halved returns a bitmap in which two slots share a bit. That is set if both were.
+func (b bitmap) halved() bitmap {
+	half := make(bitmap, len(b)/2)
+	for i := range half {
+		half[i] = b[i] & b[len(half)+i]
+	}
+	return half
+}
 
 // slotCounts has the number of VIPs in each slot.
 type slotCounts struct {
 	counts [slots]uint32
-	used   bitmap
+	used   [slots / wordBits]uint32
 }
 
 // update adds an IP, or removes one that was added.
@@ -53,7 +62,8 @@ func (s *slotCounts) update(ip netip.Addr, member bool) {
 }
 
 // unused returns the slots that have no VIP.
-func (s *slotCounts) unused() (b bitmap) {
+func (s *slotCounts) unused() bitmap {
+	b := make(bitmap, len(s.used))
 	for i, word := range s.used {
 		b[i] = ^word
 	}
@@ -62,7 +72,7 @@ func (s *slotCounts) unused() (b bitmap) {
 
 // dropForeignARP returns instructions that drop gratuitous ARP and ARP probes for the IPs in a bitmap. Otherwise the
 // program continues after them.
-func dropForeignARP(foreign *bitmap) []bpf.Instruction {
+func dropForeignARP(foreign bitmap) []bpf.Instruction {
 	isProbe := []bpf.Instruction{
 		bpf.LoadAbsolute{Off: offsetARPSenderIP, Size: 4},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: 0, SkipTrue: sameIPTestLength},
@@ -71,7 +81,7 @@ func dropForeignARP(foreign *bitmap) []bpf.Instruction {
 }
 
 // dropForeignNDP is dropForeignARP for NDP packets that are sent from their target IP, or from a link-local one.
-func dropForeignNDP(foreign *bitmap) []bpf.Instruction {
+func dropForeignNDP(foreign bitmap) []bpf.Instruction {
 	isLinkLocal := []bpf.Instruction{
 		bpf.LoadAbsolute{Off: offsetIPv6Source, Size: 2},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: linkLocalUnicast, SkipTrue: sameIPTestLength},
@@ -83,7 +93,7 @@ func dropForeignNDP(foreign *bitmap) []bpf.Instruction {
 const sameIPTestLength = 5
 
 // dropIfSameIP returns instructions that drop a packet if its sender and target are the same IP, and in a bitmap.
-func dropIfSameIP(targetOffset, senderOffset uint32, foreign *bitmap) []bpf.Instruction {
+func dropIfSameIP(targetOffset, senderOffset uint32, foreign bitmap) []bpf.Instruction {
 	lookup := dropIfSet(targetOffset, foreign)
 	sameIPTest := [sameIPTestLength]bpf.Instruction{
 		bpf.LoadAbsolute{Off: senderOffset, Size: 4},
@@ -96,9 +106,12 @@ func dropIfSameIP(targetOffset, senderOffset uint32, foreign *bitmap) []bpf.Inst
 }
 
 // dropIfSet returns instructions that drop a packet if the four bytes at an offset are in a bitmap.
-func dropIfSet(offset uint32, b *bitmap) []bpf.Instruction {
+func dropIfSet(offset uint32, b bitmap) []bpf.Instruction {
+	if len(b) == 0 {
+		return nil
+	}
 	// The search is written backwards, so that each jump knows how many instructions it skips.
-	search := appendWordSearch(nil, b[:])
+	search := appendWordSearch(nil, b)
 	slices.Reverse(search)
 	return slices.Concat([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: offset, Size: 4},

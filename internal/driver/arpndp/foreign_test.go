@@ -35,8 +35,8 @@ func TestDropForeign(t *testing.T) {
 			counts.update(ipv4(tail), ours[tail])
 		}
 		foreign := counts.unused()
-		arp := newVM(t, append(dropForeignARP(&foreign), pass))
-		ndp := newVM(t, append(dropForeignNDP(&foreign), pass))
+		arp := newVM(t, append(dropForeignARP(foreign), pass))
+		ndp := newVM(t, append(dropForeignNDP(foreign), pass))
 		for tail := uint32(first); tail < first+slots; tail++ {
 			got := []bool{
 				passes(t, arp, arpFrame(ipv4(tail), ipv4(tail))),
@@ -61,16 +61,38 @@ func TestSlotStaysUsedUntilItsLastVIPLeaves(t *testing.T) {
 	counts.update(ipv4(7), true)
 	counts.update(ipv4(7+slots), true)
 	counts.update(ipv4(7), false)
-	if want := (bitmap{1 << 7}); counts.used != want {
+	if want := [len(counts.used)]uint32{1 << 7}; counts.used != want {
 		t.Errorf("the used slots are %x", counts.used)
 	}
 }
 
-// The largest bitmap must fit twice into the default net.core.optmem_max of older kernels. With less room, as with
-// net.core.bpf_jit_harden, the socket must do without it.
+// A smaller bitmap may pass more, but must not drop a packet about one of our VIPs.
+func TestHalvedBitmap(t *testing.T) {
+	t.Parallel()
+	var counts slotCounts
+	ours := []uint32{7, slots/2 + 100}
+	for _, tail := range ours {
+		counts.update(ipv4(tail), true)
+	}
+	for foreign := counts.unused(); ; foreign = foreign.halved() {
+		arp := newVM(t, append(dropForeignARP(foreign), bpf.RetConstant{Val: wholeFrame}))
+		for _, tail := range append(ours, 8) {
+			want := tail != 8 || len(foreign) == 0
+			if got := passes(t, arp, arpFrame(ipv4(tail), ipv4(tail))); got != want {
+				t.Errorf("with %d words, the announcement of %v passes: %t", len(foreign), ipv4(tail), got)
+			}
+		}
+		if len(foreign) == 0 {
+			return
+		}
+	}
+}
+
+// The largest bitmap must fit twice into the default net.core.optmem_max, and half of it into that of older kernels.
+// With less room, as with net.core.bpf_jit_harden, the socket must still get a filter.
 func TestLargestFilterInKernel(t *testing.T) {
 	t.Parallel()
-	for limit, wantBitmap := range map[string]bool{"20480": true, "4096": false} {
+	for limit, wantSlots := range map[string]int{"131072": slots, "20480": slots / 2, "4096": wordBits} {
 		ns := netns.New(t)
 		var err error
 		ns.Do(t, func() error {
@@ -87,13 +109,13 @@ func TestLargestFilterInKernel(t *testing.T) {
 			return err
 		})
 		go s.serve(func(int, []byte) []byte { return nil })
-		for round := range uint32(2) {
-			l := &passList{interfaces: []int{2}, spans: []ipspan.Span{{}}}
+		for round := range uint32(4) {
+			l := &passList{interfaces: []int{2}, spans: []ipspan.Span{{}}, foreign: make(bitmap, slots/wordBits)}
 			for i := range l.foreign {
-				l.foreign[i] = uint32(i) + round
+				l.foreign[i] = ^(uint32(i)<<2 | round) // no two neighbors are equal, even after halving
 			}
-			if err := s.setFilter(l); err != nil || (s.passing.foreign != bitmap{}) != wantBitmap {
-				t.Errorf("optmem_max %s, filter %d: %v; without a bitmap: %t", limit, round, err, s.noRoomForBitmap)
+			if err := s.setFilter(l); err != nil || len(s.passing.foreign)*wordBits < wantSlots {
+				t.Errorf("optmem_max %s, filter %d: %v; halved %d times", limit, round, err, s.halvings)
 			}
 		}
 		s.close()

@@ -33,10 +33,10 @@ type socket struct {
 	fd       int       // the packet socket that receives
 	protocol int       // EtherType
 	passing  *passList // of the attached filter
-	// noRoomForBitmap is set once the kernel has refused a filter for its size.
-	noRoomForBitmap bool
-	stop            int           // eventfd that ends serve
-	done            chan struct{} // closed when serve has ended
+	// halvings counts how often the kernel has refused a filter for its size.
+	halvings int
+	stop     int           // eventfd that ends serve
+	done     chan struct{} // closed when serve has ended
 
 	mu sync.Mutex // guards senders
 	// senders holds a send-only socket per interface index. So an interface that queues packets without sending them,
@@ -88,11 +88,12 @@ func networkOrder(protocol int) uint16 {
 
 // setFilter makes the kernel pass only the packets on a list. It takes ownership of the list.
 //
-// With net.core.bpf_jit_harden, the bitmap of foreign IPs may not fit into net.core.optmem_max. The socket then does
-// without it, and receives more packets that the responder ignores.
+// While a filter is replaced, both must fit into net.core.optmem_max, which is 20 KB on older kernels. If they do not,
+// the socket uses a smaller bitmap of foreign IPs from then on, and receives more packets that the responder ignores.
 func (s *socket) setFilter(l *passList) error {
-	if s.noRoomForBitmap {
-		l.foreign = bitmap{}
+	whole := *l
+	for range s.halvings {
+		l.foreign = l.foreign.halved()
 	}
 	if s.passing != nil && s.passing.equal(l) {
 		return nil
@@ -102,9 +103,12 @@ func (s *socket) setFilter(l *passList) error {
 		return err
 	}
 	err = s.attach(program)
-	if errors.Is(err, unix.ENOMEM) && !s.noRoomForBitmap {
-		s.noRoomForBitmap = true
-		return s.setFilter(l)
+	if errors.Is(err, unix.ENOMEM) && len(l.foreign) > 0 {
+		s.halvings++
+		// The old filter may leave no room at all. Without one, the socket briefly receives all packets.
+		_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0)
+		s.passing = nil
+		return s.setFilter(&whole)
 	}
 	s.passing = l
 	return err
