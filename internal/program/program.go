@@ -70,7 +70,8 @@ func Daemon(cmd *cobra.Command, run func(context.Context, *rest.Config, *slog.Lo
 	return cmd
 }
 
-// Logging sets up cmd as a command without arguments that has the flag --log-level, and calls run with the logger.
+// Logging sets up cmd as a long-running command without arguments that has the --log-level flag, and calls run with the
+// logger.
 func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) *cobra.Command {
 	logLevel := cmd.Flags().String("log-level", "info", "log level: all, debug, info, warn, error or none")
 	cmd.Args = cobra.NoArgs
@@ -81,6 +82,7 @@ func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) 
 		}
 		log := telemetry.NewLogger(cmd.OutOrStdout(), level)
 		setLibraryLoggers(cmd.OutOrStdout(), level)
+		relaxTimers()
 		log.Info("starting", telemetry.KeyVersion, cmd.Root().Version)
 		return run(cmd.Context(), log)
 	}
