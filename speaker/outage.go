@@ -30,7 +30,7 @@ const (
 func (s *speaker) watchOutages(ctx context.Context) error {
 	planner := s.planner
 	currentAt := time.Now()
-	for sleep.For(ctx, outagePoll) {
+	for sleep.UntilTick(ctx, outagePoll) {
 		wasOutdated := planner.outdated.Load()
 		if !planner.cache.Stale() && (!wasOutdated || s.catchUp(ctx, currentAt) == nil) {
 			currentAt = time.Now()

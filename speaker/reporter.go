@@ -28,6 +28,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/sleep"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/report"
@@ -200,14 +201,7 @@ func (r *reportReconciler) sysctlsOf(interfaces []string) netlink.Sysctls {
 // watchSysctls keeps the reading of the sysctls current, and triggers a report if it changes. It returns nil when ctx
 // ends.
 func (r *reportReconciler) watchSysctls(ctx context.Context) error {
-	ticker := time.NewTicker(kernelPollInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	for sleep.UntilTick(ctx, kernelPollInterval) {
 		reported := r.sysctls.Load()
 		if reported == nil {
 			continue
@@ -217,6 +211,7 @@ func (r *reportReconciler) watchSysctls(ctx context.Context) error {
 			r.notify.report.Notify()
 		}
 	}
+	return nil
 }
 
 // addInterfaces records the sorted names of the interfaces that are up, and the subnets of all interfaces, without host

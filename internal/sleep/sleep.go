@@ -17,3 +17,10 @@ func For(ctx context.Context, d time.Duration) bool {
 		return true
 	}
 }
+
+// UntilTick is For until the next multiple of period on the wall clock. Loops that poll in this way wake the process
+// together, and a wakeup costs more than most polls.
+func UntilTick(ctx context.Context, period time.Duration) bool {
+	now := time.Now()
+	return For(ctx, now.Truncate(period).Add(period).Sub(now))
+}

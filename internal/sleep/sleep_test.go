@@ -25,3 +25,16 @@ func TestFor(t *testing.T) {
 		}
 	})
 }
+
+func TestUntilTick(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		midnight := time.Now()
+		sleep.For(t.Context(), 1300*time.Millisecond)
+		for _, want := range []time.Duration{2 * time.Second, 4 * time.Second} {
+			if ok := sleep.UntilTick(t.Context(), 2*time.Second); !ok || time.Since(midnight) != want {
+				t.Errorf("got %t at %v, want true at %v", ok, time.Since(midnight), want)
+			}
+		}
+	})
+}

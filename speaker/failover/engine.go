@@ -15,7 +15,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
@@ -36,8 +35,9 @@ type Engine struct {
 	stepStart   atomic.Pointer[time.Time] // nil between steps
 	bonds       atomic.Pointer[[]bond.Bond]
 
-	// keepaliveMu guards the machine's Keepalive, which Machine.Tick and Machine.Lease use too.
-	keepaliveMu sync.Mutex
+	// keepaliveMu guards keepaliveTimer, and the machine's Keepalive, which Machine.Tick and Machine.Lease use too.
+	keepaliveMu    sync.Mutex
+	keepaliveTimer *time.Timer // nil while stopped
 
 	// The rest belongs to the goroutine of Run.
 	machine     *election.Machine
@@ -115,8 +115,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	defer close(e.ended)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	keepaliveTimer := time.NewTimer(liveness.MaxStepTime)
-	go e.keepAlive(keepaliveTimer)
+	defer e.stopKeepalives()
 	done := ctx.Done()
 	optional := e.optionalInputs()
 	for !e.machine.Done() {
@@ -149,7 +148,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		}
 		untilNext := max(0, time.Until(e.machine.Next()))
 		timer.Reset(untilNext)
-		keepaliveTimer.Reset(untilNext + e.machine.Keepalive().Interval())
+		e.postponeKeepalives(untilNext + e.machine.Keepalive().Interval())
 	}
 	return nil
 }

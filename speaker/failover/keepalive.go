@@ -4,26 +4,38 @@ package failover
 
 import "time"
 
-// keepAlive sends keepalives and renews the responder's lease whenever the timer fires, until Run ends. Each step
-// postpones the timer, so it only fires while the Engine is behind; see election.Keepalive.
+// postponeKeepalives makes the Engine send keepalives and renew the responder's lease after a delay, and from then on.
+// Each step calls it again, so that only happens while the Engine is behind; see election.Keepalive.
 //
-// It needs a goroutine of its own. On a saturated CPU, a goroutine that has just woken up runs next, whereas one that
-// has been preempted waits behind planning, status writes and garbage collection.
-func (e *Engine) keepAlive(timer *time.Timer) {
-	for {
-		select {
-		case <-e.ended:
-			return
-		case <-timer.C:
-			e.sendKeepalives(timer)
-		}
+// Keepalives need a goroutine of their own. On a saturated CPU, a goroutine that has just woken up runs next, whereas
+// one that has been preempted waits behind planning, status writes and garbage collection.
+//
+// The timer is replaced, because Reset would leave it in the timer heap of another thread, which would still wake up at
+// the old time.
+func (e *Engine) postponeKeepalives(delay time.Duration) {
+	e.stopKeepalives()
+	e.keepaliveMu.Lock()
+	defer e.keepaliveMu.Unlock()
+	e.keepaliveTimer = time.AfterFunc(delay, e.sendKeepalives)
+}
+
+// stopKeepalives ends the keepalives until the next postponeKeepalives.
+func (e *Engine) stopKeepalives() {
+	e.keepaliveMu.Lock()
+	defer e.keepaliveMu.Unlock()
+	if e.keepaliveTimer != nil {
+		e.keepaliveTimer.Stop()
+		e.keepaliveTimer = nil
 	}
 }
 
 // sendKeepalives sends one round of keepalives, and sets the timer for the next.
-func (e *Engine) sendKeepalives(timer *time.Timer) {
+func (e *Engine) sendKeepalives() {
 	e.keepaliveMu.Lock()
 	defer e.keepaliveMu.Unlock()
+	if e.keepaliveTimer == nil {
+		return // it was stopped just as it fired
+	}
 	keepalive := e.machine.Keepalive()
 	send, ok := keepalive.Beat(time.Now())
 	if !ok {
@@ -35,7 +47,7 @@ func (e *Engine) sendKeepalives(timer *time.Timer) {
 	if lease := keepalive.Lease(); time.Now().Before(lease) {
 		e.cfg.Responder.Lease(lease)
 	}
-	timer.Reset(keepalive.Interval())
+	e.keepaliveTimer.Reset(keepalive.Interval())
 }
 
 // tick gives the machine the time, and returns it.

@@ -36,7 +36,7 @@ func follow(ctx context.Context, query func() (controlplane.Status, error), chan
 	var answered time.Time
 	for {
 		next := last
-		pause := controlplane.HelloInterval
+		period := controlplane.HelloInterval
 		status, err := query()
 		switch {
 		case err == nil:
@@ -45,7 +45,7 @@ func follow(ctx context.Context, query func() (controlplane.Status, error), chan
 			answered = time.Now()
 		case time.Since(answered) >= controlplane.Retention:
 			next = nil
-			pause = controlplane.DiscoveryInterval
+			period = controlplane.DiscoveryInterval
 		case time.Since(answered) >= controlplane.RestartGrace: // until then, a restart changes no route
 			next = endedStatus(last)
 		}
@@ -53,7 +53,7 @@ func follow(ctx context.Context, query func() (controlplane.Status, error), chan
 			last = next
 			changed(next)
 		}
-		if !sleep.For(ctx, pause) {
+		if !sleep.UntilTick(ctx, period) {
 			return nil
 		}
 	}

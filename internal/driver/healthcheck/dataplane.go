@@ -39,9 +39,9 @@ const (
 )
 
 const (
-	// dataPlaneInterval is the pause between two checks. A check may take half as long.
+	// dataPlaneInterval is the time between two checks. A check may take half as long.
 	dataPlaneInterval = 2 * time.Second
-	// noRulesInterval replaces that pause until the node has rules, because announcements are waiting.
+	// noRulesInterval replaces that time until the node has rules, because announcements are waiting.
 	noRulesInterval = 250 * time.Millisecond
 	// checksPerObservation is the number of health checks between two observations. An observation identifies the data
 	// plane from a test connection to a ClusterIP: eBPF redirects the socket itself, whereas netfilter applies DNAT.
@@ -114,11 +114,11 @@ func (d *DataPlane) Run(ctx context.Context) error {
 		if last != node {
 			d.state.Put(last)
 		}
-		pause := dataPlaneInterval
+		interval := dataPlaneInterval
 		if !node.HasRules {
-			pause = noRulesInterval
+			interval = noRulesInterval
 		}
-		sleep.For(ctx, pause)
+		sleep.UntilTick(ctx, interval)
 	}
 }
 
