@@ -61,7 +61,7 @@ func (h *featureHost) addDHCPPools() {
 	leases := &dynamicpools.Leases{
 		Node:       model.NodeName(h.opts.NodeName),
 		Interfaces: h.watcher.Snapshot,
-		Conflicts:  func() []l2.Conflict { return responder.State().Conflicts },
+		Conflicts:  func() []l2.Conflict { return responder.Status().Conflicts },
 		Trigger:    latest.NewSignal(),
 		Obtain:     dhcp.Obtain,
 		Release:    dhcp.Release,

@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/core/table"
 )
 
@@ -24,19 +25,21 @@ type State struct {
 	BGP bgp.Services
 }
 
-// ChangedSince returns the Services whose plan, VIPs or routes are not the same as in old.
-func (s *State) ChangedSince(old *State) map[model.ServiceKey]bool {
-	changed := map[model.ServiceKey]bool{}
-	for c := range s.Plan.ByService.Since(old.Plan.ByService) {
-		changed[c.Key] = true
-	}
+// ChangedSince returns the Services that are not the same as in old, or whose VIPs or routes are not. They are sorted,
+// which also makes it several times faster to look thousands of them up in a table.
+func (s *State) ChangedSince(old *State) []model.ServiceKey {
+	changed := s.Plan.Services.ChangedKeys(old.Plan.Services)
 	for c := range s.L2.Since(old.L2) {
-		for _, svc := range s.Plan.ServicesAt(c.Key) { // one that has lost the IP has a new plan
-			changed[svc.Key] = true
+		for _, svc := range s.Plan.ServicesAt(c.Key) { // one that has lost the IP has changed itself
+			changed = append(changed, svc.Key)
 		}
 	}
-	for c := range s.BGP.Since(old.BGP) {
-		changed[c.Key] = true
-	}
-	return changed
+	return sorted.SetFunc(append(changed, s.BGP.ChangedKeys(old.BGP)...), model.ServiceKey.Compare)
+}
+
+// ReplannedSince is ChangedSince, plus the Services that have been planned again. After a change of the configuration,
+// those are all.
+func (s *State) ReplannedSince(old *State) []model.ServiceKey {
+	replanned := s.Plan.ByService.ChangedKeys(old.Plan.ByService)
+	return sorted.SetFunc(append(replanned, s.ChangedSince(old)...), model.ServiceKey.Compare)
 }

@@ -98,9 +98,7 @@ func (l *Log) Update(s *State) {
 	l.logTakeovers(&s.Plan)
 	changed := s.ChangedSince(&l.logged.State)
 	if !maps.Equal(s.Carriers, l.logged.Carriers) {
-		for key := range s.BGP.Keys() {
-			changed[key] = true
-		}
+		changed = slices.AppendSeq(changed, s.BGP.Keys())
 	}
 	before, after := l.logged.announcements(changed), s.announcements(changed)
 	for _, a := range missingFrom(after, before) {
@@ -154,9 +152,9 @@ func (l *Log) about(a announcement) *slog.Logger {
 }
 
 // announcements returns those of the given Services.
-func (s *State) announcements(services map[model.ServiceKey]bool) map[announcement]bool {
+func (s *State) announcements(services []model.ServiceKey) map[announcement]bool {
 	all := map[announcement]bool{}
-	for key := range services { // in any order
+	for _, key := range services {
 		for _, ip := range s.answered(key) {
 			all[announcement{service: key, ip: ip, protocol: announce.ProtocolL2}] = true
 		}

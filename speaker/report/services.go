@@ -52,7 +52,7 @@ func (t *serviceTracker) update(in *Input) {
 	}
 
 	state := announced.State{Plan: *in.Plan, L2: in.Node.L2.VIPs, BGP: in.Node.Routes.Services}
-	for key := range state.ChangedSince(&t.state) { // in any order
+	for _, key := range state.ReplannedSince(&t.state) {
 		t.totals.add(&t.setting.host, &t.state, key, -1)
 		t.totals.add(&t.setting.host, &state, key, +1)
 		t.open[key] = true
@@ -84,7 +84,9 @@ func (t *serviceTracker) reopenConflicts() {
 
 // reopenAll opens each Service that the node announces. The reports about any other are being deleted anyway.
 func (t *serviceTracker) reopenAll() {
-	maps.Copy(t.open, t.state.ChangedSince(&announced.State{}))
+	for _, key := range t.state.ChangedSince(&announced.State{}) {
+		t.open[key] = true
+	}
 }
 
 // writes returns the writes for the open Services. Those that need none are no longer open.

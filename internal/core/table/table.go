@@ -138,6 +138,14 @@ func (m Map[K, V]) Since(old Map[K, V]) iter.Seq[Change[K, V]] {
 	return func(yield func(Change[K, V]) bool) { diff(old.root, m.root, yield) }
 }
 
+// ChangedKeys returns the keys of Since.
+func (m Map[K, V]) ChangedKeys(old Map[K, V]) (keys []K) {
+	for c := range m.Since(old) {
+		keys = append(keys, c.Key)
+	}
+	return keys
+}
+
 // Differing returns the keys whose values are not deeply equal to those in other. It visits all entries.
 func (m Map[K, V]) Differing(other Map[K, V]) (keys []K) {
 	// One call compares what many values share only once. Equal keys give two trees the same shape.
