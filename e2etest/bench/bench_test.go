@@ -81,6 +81,13 @@ func TestEventCostExcludesIdleUsage(t *testing.T) {
 	}
 }
 
+func TestLowerQuartileIgnoresDisturbedWindows(t *testing.T) {
+	t.Parallel()
+	if got := lowerQuartile([]float64{150, 12, 90, 11, 140}); got != 12 {
+		t.Errorf("got %v, want 12", got)
+	}
+}
+
 func TestDisruption(t *testing.T) {
 	t.Parallel()
 	vip := netip.MustParseAddr("192.0.2.1")

@@ -27,9 +27,11 @@ type event struct {
 	name    string
 	metrics report.CPUMetrics
 	samples int
-	// perWindow is how often the event happens in each sampleWindow.
+	// perWindow is how often the event happens in each sampleWindow. It is 0 for the idle windows.
 	perWindow int
-	cause     func(context.Context) error
+	// plansAll means that the load balancer has to look at all Services.
+	plansAll bool
+	cause    func(context.Context) error
 	// awaitEffect, if set, keeps a load balancer that ignores the event from looking cheap.
 	awaitEffect func(context.Context) error
 }
@@ -58,7 +60,7 @@ func (f *fleet) events() []event {
 	if f.setup != report.MetalLB {
 		events = append(events, event{
 			name: "pool-edited", metrics: report.PoolEdited(), samples: size.FewEventSamples, perWindow: 1,
-			cause: f.editPool, awaitEffect: f.awaitPoolSize,
+			plansAll: true, cause: f.editPool, awaitEffect: f.awaitPoolSize,
 		})
 	}
 	return slices.DeleteFunc(events, func(e event) bool { return !f.opts.Events.MatchString(e.name) })

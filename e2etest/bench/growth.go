@@ -29,16 +29,27 @@ const (
 
 // measureGrowth records the idle CPU usage, and whatever else is published for the scale.
 func (f *fleet) measureGrowth(ctx context.Context, s report.Scale) error {
-	idle, err := f.measureIdle(ctx, s)
-	if err != nil {
-		return err
-	}
+	idle := &series{event: event{name: "idle", samples: f.opts.Size.BaselineSamples}}
+	var small, large []*series
 	if slices.Contains(report.GrowthScales(), s) {
 		for _, e := range f.events() {
-			if err := f.measureEvent(ctx, s, e, idle); err != nil {
-				return err
+			if e.plansAll {
+				large = append(large, &series{event: e})
+			} else {
+				small = append(small, &series{event: e})
 			}
 		}
+	}
+	// The large events come last, because the runtime takes a while to clean up after them.
+	if err := f.measureInTurns(ctx, s, append([]*series{idle}, small...)); err != nil {
+		return err
+	}
+	if err := f.measureInTurns(ctx, s, large); err != nil {
+		return err
+	}
+	baseline := f.recordIdle(s, idle)
+	for _, measured := range slices.Concat(small, large) {
+		f.recordEvent(s, measured, baseline)
 	}
 	if slices.Contains(report.SizingScales(), s) && f.opts.Events.MatchString(busyName) {
 		return f.measureBusy(ctx, s)
@@ -46,61 +57,70 @@ func (f *fleet) measureGrowth(ctx context.Context, s report.Scale) error {
 	return nil
 }
 
-// measureIdle records the mean usage of several windows, and returns the median as a baseline. Go collects garbage
-// every two minutes even in an idle process, and a baseline that included a collection would make events look free.
-func (f *fleet) measureIdle(ctx context.Context, s report.Scale) (cpuUsage, error) {
-	rest := func() error { return wait.Sleep(ctx, sampleWindow) }
-	windows, err := f.measureWindows(ctx, s, "idle", f.opts.Size.BaselineSamples, rest)
-	if err != nil {
-		return cpuUsage{}, err
+// A series is the usage in the windows of one event.
+type series struct {
+	event
+	windows []cpuUsage
+}
+
+// measureInTurns gives each series a window in turn, until all have their samples. A drift of the host's speed or of
+// the idle usage thus affects them alike.
+func (f *fleet) measureInTurns(ctx context.Context, s report.Scale, all []*series) error {
+	for round, pending := 0, all; len(pending) > 0; round++ {
+		for _, e := range pending {
+			profile := fmt.Sprintf("growth-%s-%d-%s-%d", s.Mode, s.Services, e.name, round)
+			awaitProfiles := f.startProfiles(ctx, profile, f.nodes, sampleWindow)
+			usage, err := f.measureCPU(func() error { return e.fillWindow(ctx) })
+			awaitProfiles()
+			if err != nil {
+				return err
+			}
+			e.windows = append(e.windows, usage)
+		}
+		pending = slices.DeleteFunc(slices.Clone(pending), func(e *series) bool { return len(e.windows) == e.samples })
 	}
+	return nil
+}
+
+// recordIdle records the mean usage of the idle windows, and returns that of an undisturbed one as a baseline.
+func (f *fleet) recordIdle(s report.Scale, idle *series) (baseline cpuUsage) {
 	var speaker, controller []float64
-	for _, w := range windows {
+	for _, w := range idle.windows {
 		speaker = append(speaker, w.speaker)
 		controller = append(controller, w.controller)
 	}
 	f.logf("idle millicores in each window: speaker %.2f, controller %.2f", speaker, controller)
 	f.recordCPU(s, report.IdleCPU(), mean(speaker), mean(controller))
-	return cpuUsage{speaker: report.Median(speaker), controller: report.Median(controller)}, nil
+	return cpuUsage{speaker: lowerQuartile(speaker), controller: lowerQuartile(controller)}
 }
 
-// measureEvent records the CPU time that an event adds to the idle usage, with a sample for each window. The tables
-// show the median, which ignores a window with a garbage collection.
-func (f *fleet) measureEvent(ctx context.Context, s report.Scale, e event, idle cpuUsage) error {
-	windows, err := f.measureWindows(ctx, s, e.name, e.samples, func() error { return e.fillWindow(ctx) })
-	if err != nil {
-		return err
+// recordEvent records the CPU time that an event adds to the baseline.
+func (f *fleet) recordEvent(s report.Scale, e *series, baseline cpuUsage) {
+	speaker := make([]float64, len(e.windows))
+	controller := make([]float64, len(e.windows))
+	for i, w := range e.windows {
+		speaker[i], controller[i] = w.millisecondsPerEvent(baseline, e.perWindow)
 	}
-	speaker := make([]float64, len(windows))
-	controller := make([]float64, len(windows))
-	for i, w := range windows {
-		speaker[i], controller[i] = w.millisecondsPerEvent(idle, e.perWindow)
+	f.logf("%s, ms in each window: speaker %.1f, controller %.1f", e.name, speaker, controller)
+	summary := lowerQuartile
+	if e.plansAll {
+		summary = mean // the garbage is its own
 	}
-	f.record(e.metrics.Speaker.At(s), speaker...)
-	f.record(e.metrics.Controller.At(s), controller...)
-	f.logf("median of %s: speaker %.1f ms, controller %.1f ms",
-		e.name, report.Median(speaker), report.Median(controller))
-	return nil
+	f.recordCPU(s, e.metrics, summary(speaker), summary(controller))
 }
 
-// measureWindows runs an activity that lasts a sampleWindow n times, and returns the usage during each run.
-func (f *fleet) measureWindows(
-	ctx context.Context, s report.Scale, name string, n int, activity func() error,
-) (windows []cpuUsage, err error) {
-	profile := fmt.Sprintf("growth-%s-%d-%s", s.Mode, s.Services, name)
-	awaitProfiles := f.startProfiles(ctx, profile, f.nodes, time.Duration(n)*sampleWindow)
-	defer awaitProfiles()
-	windows = make([]cpuUsage, n)
-	for i := range windows {
-		if windows[i], err = f.measureCPU(activity); err != nil {
-			return nil, err
-		}
-	}
-	return windows, nil
+// lowerQuartile returns the second lowest of five values, or the lowest of three. It finds a window without periodic
+// work, such as the garbage collection that Go starts every two minutes. That costs ten times as much as an event, and
+// with three speakers, it can fall into most windows of a series.
+func lowerQuartile(values []float64) float64 {
+	return slices.Sorted(slices.Values(values))[(len(values)-1)/4]
 }
 
 // fillWindow causes the event at even intervals for a sampleWindow.
 func (e event) fillWindow(ctx context.Context) error {
+	if e.perWindow == 0 {
+		return wait.Sleep(ctx, sampleWindow)
+	}
 	for range e.perWindow {
 		if err := e.cause(ctx); err != nil {
 			return err

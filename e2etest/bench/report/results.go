@@ -86,11 +86,8 @@ type Result struct {
 	Run
 }
 
-func (r Result) median() float64 { return Median(r.Samples) }
-
-// Median returns the median of one or more samples.
-func Median(samples []float64) float64 {
-	sorted := slices.Sorted(slices.Values(samples))
+func (r Result) median() float64 {
+	sorted := slices.Sorted(slices.Values(r.Samples))
 	n := len(sorted)
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
