@@ -84,8 +84,8 @@ type budget struct {
 	livenessProbes window
 	replies        window // only with Config.Limit
 
-	// vips is the number of targets: a VIP counts once for each interface. newVIPs counts those that are still being
-	// probed, or are sending their initial burst of announcements.
+	// vips is the number of targets that are not proxies: a VIP counts once for each interface. newVIPs counts those
+	// that are still being probed, or are sending their initial burst of announcements.
 	vips, newVIPs int
 }
 

@@ -158,7 +158,9 @@ func (m *Machine) setVIP(now time.Time, vip VIP) (created bool) {
 func (m *Machine) addTarget(t *target) {
 	m.targets[targetKey{ip: t.IP, index: t.Interface.Index}] = t
 	m.interfaces[t.Interface.Index]++
-	m.budgetFor(t.IP).vips++
+	if !t.isProxy() {
+		m.budgetFor(t.IP).vips++
+	}
 	m.activate(t)
 }
 
@@ -169,7 +171,9 @@ func (m *Machine) removeTarget(t *target) {
 	if m.interfaces[t.Interface.Index] == 0 {
 		delete(m.interfaces, t.Interface.Index)
 	}
-	m.budgetFor(t.IP).vips--
+	if !t.isProxy() {
+		m.budgetFor(t.IP).vips--
+	}
 }
 
 // Interfaces returns the indices of the interfaces that have a VIP, sorted.

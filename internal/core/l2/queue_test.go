@@ -32,6 +32,7 @@ func randomEntry(rng *rand.Rand, ip netip.Addr) *[]VIP {
 func checkAgainstFullPass(m *Machine, now time.Time, d *Desired) error {
 	targets := 0
 	conflicts := 0
+	proxies := 0
 	statuses := map[netip.Addr]*VIPStatus{}
 	for vip := range d.AllVIPs {
 		t := m.target(vip.IP, vip.Interface.Index)
@@ -42,12 +43,15 @@ func checkAgainstFullPass(m *Machine, now time.Time, d *Desired) error {
 			return fmt.Errorf("%v is due at %v, and Next is %v", vip.IP, t.due, m.Next())
 		}
 		targets++
+		if t.isProxy() {
+			proxies++
+		}
 		if t.rival.confirmed {
 			conflicts++
 		}
 		statuses[vip.IP] = m.statusOf(vip.IP)
 	}
-	if counted := m.arp.vips + m.ndp.vips; counted != targets || len(m.targets) != targets {
+	if counted := m.arp.vips + m.ndp.vips + proxies; counted != targets || len(m.targets) != targets {
 		return fmt.Errorf("%d targets, counted as %d, want %d", len(m.targets), counted, targets)
 	}
 	status := m.Status()

@@ -401,3 +401,20 @@ func TestWakeupsForRefreshes(t *testing.T) {
 		t.Errorf("%d wakeups sent %d packets in %d seconds", len(wakeups), packets, seconds)
 	}
 }
+
+// Proxied VIPs send no refreshes, so they must not raise the limit for repeats.
+func TestProxiesLeaveRepeatsQuiet(t *testing.T) {
+	t.Parallel()
+	m := New(DefaultConfig())
+	w := manyVIPs(1000)
+	for i := range w.VIPs {
+		w.VIPs[i].ProxyFor = MAC{2, 0, 0, 0, 0, 99}
+	}
+	for i := range byte(4) {
+		w.VIPs = append(w.VIPs, on(netip.AddrFrom4([4]byte{198, 51, 100, i + 1}), eth0))
+	}
+	m.set(start, w)
+	if packets := sent(m, start.Add(time.Second)); len(packets) != quietRate {
+		t.Errorf("got %d packets in the first second, want %d", len(packets), quietRate)
+	}
+}
