@@ -145,7 +145,7 @@ func (s *socket) serveBatch(buf []byte, answer answerFunc) {
 			return // the queue is empty
 		}
 		source, ok := from.(*unix.SockaddrLinklayer)
-		if !ok {
+		if !ok || source.Pkttype == unix.PACKET_OTHERHOST { // the filter drops those, except while setFilter retries
 			continue
 		}
 		if reply := answer(source.Ifindex, buf[:n]); len(reply) > 0 {
