@@ -33,8 +33,9 @@ const (
 	// the node from a listen range, it removes the old neighbor's BFD session a moment after that neighbor. A new
 	// neighbor that has registered in the meantime is left without BFD.
 	BFDPause = 500 * time.Millisecond
-	// minWait is the shortest wait after any failure.
-	minWait = 50 * time.Millisecond
+	// MinWait is the shortest time between two connections. FRR 8.4 can stop serving one that arrives within
+	// milliseconds of the last, and then refuses all others until its hold time ends.
+	MinWait = 50 * time.Millisecond
 	// StableAfter dampens flapping. A session must stay up this long to reset the backoff, and an error is shown this
 	// long before another one replaces it.
 	StableAfter = 10 * time.Second
@@ -92,12 +93,12 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 		b.inUse = 0
 		if took >= StableAfter {
 			b.failures = 0
-			return minWait
+			return MinWait
 		}
 	case o == Unreachable && b.Connect > 0:
-		return max(jitter(b.Connect, random)-took, minWait)
+		return max(jitter(b.Connect, random)-took, MinWait)
 	case o == Unreachable && b.wasUp:
-		return max(reconnectInterval-took, minWait)
+		return max(reconnectInterval-took, MinWait)
 	case o == InUse && b.inUse < inUseAttempts:
 		b.inUse++
 		b.failures = 0

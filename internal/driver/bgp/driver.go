@@ -27,6 +27,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // Config is the configuration of a Driver.
@@ -190,6 +191,7 @@ func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 			<-previous.done
 			s.wasUp = previous.wasUp
 			s.absence = previous.absence
+			sleep.For(ctx, bgp.MinWait)
 		}
 		s.run(ctx)
 	})

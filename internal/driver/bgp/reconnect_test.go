@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package bgp_test
+
+import (
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/bgp"
+)
+
+// An edit that resets a session must leave the router time to forget the old connection.
+func TestResetPausesBeforeReconnecting(t *testing.T) {
+	t.Parallel()
+	router, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer router.Close()
+	_ = router.SetDeadline(time.Now().Add(time.Minute))
+	accept := func() net.Conn {
+		conn, err := router.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return conn
+	}
+	address := router.Addr().(*net.TCPAddr).AddrPort()
+	s := session(address.Addr())
+	s.Key.Port = address.Port()
+	d := speak(t)
+	d.Set(desired(s))
+	old := accept()
+
+	edited := time.Now()
+	s.Key.LocalAS++
+	d.Set(desired(s))
+	_, _ = io.Copy(io.Discard, old) // until the speaker closes it
+	_ = old.Close()
+	defer accept().Close()
+	if pause := time.Since(edited); pause < bgp.MinWait {
+		t.Errorf("it reconnected after %v, want at least %v", pause, bgp.MinWait)
+	}
+}
