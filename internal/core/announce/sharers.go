@@ -191,7 +191,7 @@ func (r *Outcomes) routedElsewhere(svc *model.Service) reason.Reason {
 		return reason.Reason{}
 	}
 	for _, ip := range svc.Assigned {
-		for _, node := range r.PreferredNextHops(ip, r.paths, r.hasLiveSpeaker) {
+		for _, node := range r.PreferredNextHops(ip, r.pathsOf, r.hasLiveSpeaker) {
 			if !servesOn(svc, node) {
 				return noCommonNode(node, "advertises", ip)
 			}
@@ -200,10 +200,10 @@ func (r *Outcomes) routedElsewhere(svc *model.Service) reason.Reason {
 	return reason.Reason{}
 }
 
-// PreferredNextHops returns the usable nodes that advertise a shared IP, and serve the most of its Services. paths is
-// the result of Paths. It returns nil if the IP is not shared.
+// PreferredNextHops returns the usable nodes that advertise a shared IP, and serve the most of its Services. pathsOf
+// returns an entry of Paths. It returns nil if the IP is not shared.
 func (r *Result) PreferredNextHops(
-	ip netip.Addr, paths map[model.Part][]Path, usable func(model.NodeName) bool,
+	ip netip.Addr, pathsOf func(model.Part) []Path, usable func(model.NodeName) bool,
 ) (nodes []model.NodeName) {
 	shared := r.shared[ip]
 	if shared == nil {
@@ -211,7 +211,7 @@ func (r *Result) PreferredNextHops(
 	}
 	var best Missing
 	for _, svc := range shared.placement {
-		for _, p := range paths[svc.id()] {
+		for _, p := range pathsOf(svc.id()) {
 			if !p.Announces() || !usable(p.Node) {
 				continue
 			}

@@ -56,9 +56,9 @@ func TestSharersWithBGP(t *testing.T) {
 				reports.Sessions[model.NodeName(node)] = announce.Sessions{Up: []string{"tor"}}
 			}
 			plan := announce.Plan(s, "")
-			outcomes := plan.Outcomes(&reports)
+			// Like the controller, ask about each Service alone: no answer may depend on an earlier question.
 			for i, want := range []reason.Code{reason.Announcing, tt.want} {
-				if got := outcomes.Outcome(s.Services[i].Key.Whole(), none).Reason; got.Code != want {
+				if got := plan.Outcomes(&reports).Outcome(s.Services[i].Key.Whole(), none).Reason; got.Code != want {
 					t.Errorf("%s: %v, want %s", s.Services[i].Key, got, want)
 				}
 			}

@@ -214,11 +214,12 @@ func (d Drain) isRoutedElsewhere(svc *model.Service) bool {
 	if !svc.Local {
 		return false
 	}
+	pathsOf := func(part model.Part) []announce.Path { return d.view.BGPPaths[part] }
 	anyNode := func(model.NodeName) bool { return true }
 	otherNode := func(node model.NodeName) bool { return node != d.node }
 	return slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool {
-		now := d.view.Announce.PreferredNextHops(ip, d.view.BGPPaths, anyNode)
-		afterward := d.view.Announce.PreferredNextHops(ip, d.view.BGPPaths, otherNode)
+		now := d.view.Announce.PreferredNextHops(ip, pathsOf, anyNode)
+		afterward := d.view.Announce.PreferredNextHops(ip, pathsOf, otherNode)
 		return !d.cutsOff(svc, now) && d.cutsOff(svc, afterward)
 	})
 }
