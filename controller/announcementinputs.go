@@ -3,10 +3,12 @@
 package controller
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -54,15 +56,35 @@ func (in *announcementInputs) update(
 
 	live := in.reports.live
 	in.reports.updateL2(tables.L2Statuses, changed)
-	if concernsAll := in.reports.updateNodes(objs, objectsChanged, debounce, changed); concernsAll {
+	reported := serviceSet{}
+	if concernsAll := in.reports.updateNodes(objs, objectsChanged, debounce, reported); concernsAll {
 		for key := range in.units.Services.Keys() {
 			changed[key] = true
 		}
+	} else {
+		in.addSharers(changed, reported)
 	}
+	maps.Copy(changed, reported)
 	if in.reports.live != live || in.units.Config != before.Config {
 		in.outcomes = in.units.Outcomes(in.reports.live)
 	}
 	return changed
+}
+
+// addSharers adds to changed the Services that share an IP with one of the given ones. The routes of each decide where
+// the traffic of the others goes.
+func (in *announcementInputs) addSharers(changed, services serviceSet) {
+	ips := sets.New[netip.Addr]()
+	for key := range services { // in any order
+		if svc := in.units.Services.Get(key); svc != nil {
+			ips.Insert(svc.Assigned...)
+		}
+	}
+	for ip := range ips { // in any order
+		for _, sharer := range in.units.ServicesAt(ip) {
+			changed[sharer.Key] = true
+		}
+	}
 }
 
 // withoutCounters leaves out what changes with each new Service, and has no effect on the configuration: the counters

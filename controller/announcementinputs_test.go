@@ -247,3 +247,32 @@ func TestFullPlanCorrectsAnnouncements(t *testing.T) {
 	}
 	s.want("the write is lost, and sent again", s.after(0), fromB, api.EventNodeAssigned)
 }
+
+// While a node holds back the route of one Service, routers send the traffic of those that share its IP elsewhere.
+func TestWaitingRouteConcernsSharers(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, 1)
+	for name, ip := range map[string]string{"s0": "192.0.2.6", "s1": "192.0.2.6", "s2": "192.0.2.7"} {
+		svc := service(name, "main")
+		svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip}}
+		h.objs.Services = replaced(h.objs.Services, svc, true)
+	}
+	var inputs announcementInputs
+	var tables snapshot.Tables
+	reportWaiting := func(services ...string) serviceSet {
+		session := &v1alpha1.BGPSession{
+			ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{api.LabelNode: "a"}},
+			Status:     v1alpha1.BGPSessionStatus{Node: "a", Peer: "tor", State: v1alpha1.SessionEstablished},
+		}
+		session.Status.Waiting = services
+		h.objs.BGPSessions = replaced(h.objs.BGPSessions, session, true)
+		var objs snapshot.Objects
+		objs, tables = splitTables(h.objs, tables)
+		return inputs.update(objs, tables, h.a.opts.Options, newDebouncer(nil, h.now))
+	}
+	reportWaiting()
+	want := serviceSet{{Namespace: "shop", Name: "s0"}: true, {Namespace: "shop", Name: "s1"}: true}
+	if diff := cmp.Diff(want, reportWaiting("shop/s0")); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
