@@ -104,7 +104,7 @@ func (f *fleet) recordEvent(s report.Scale, e *series, baseline cpuUsage) {
 	f.logf("%s, ms in each window: speaker %.1f, controller %.1f", e.name, speaker, controller)
 	summary := lowerQuartile
 	if e.plansAll {
-		summary = mean // the garbage is its own
+		summary = mean // the event itself causes garbage collections, so they must count
 	}
 	f.recordCPU(s, e.metrics, summary(speaker), summary(controller))
 }

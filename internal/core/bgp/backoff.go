@@ -33,8 +33,8 @@ const (
 	// the node from a listen range, it removes the old neighbor's BFD session a moment after that neighbor. A new
 	// neighbor that has registered in the meantime is left without BFD.
 	BFDPause = 500 * time.Millisecond
-	// MinWait is the shortest time between two connections. FRR 8.4 can stop serving one that arrives within
-	// milliseconds of the last, and then refuses all others until its hold time ends.
+	// MinWait is the shortest time between two connections. A router may still be cleaning up after the last one:
+	// FRR 8.4 can then stall the new connection, and refuse all others meanwhile.
 	MinWait = 50 * time.Millisecond
 	// StableAfter dampens flapping. A session must stay up this long to reset the backoff, and an error is shown this
 	// long before another one replaces it.
