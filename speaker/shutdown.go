@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -21,6 +22,9 @@ import (
 // lookupTimeout is how long a speaker waits for the API server after SIGTERM. It is short because, if the node is
 // shutting down, the lookup delays the switchover.
 const lookupTimeout = time.Second
+
+// cachePollInterval is how often a stopping speaker reads its Pod from the cache, if the API server denies the request.
+const cachePollInterval = 10 * time.Millisecond
 
 // prepareToStop decides after SIGTERM whether the node keeps its VIPs and routes for the next speaker. It
 // reports whether the routes will be withdrawn.
@@ -58,14 +62,24 @@ func (s *speaker) willRestart(ctx context.Context) bool {
 	if s.opts.PodName == "" {
 		return false
 	}
-	key := s.podKey()
-	var pod corev1.Pod
-	if err := s.cache.Get(ctx, key, &pod); err == nil && pod.DeletionTimestamp != nil {
+	if s.isDeletedInCache(ctx) {
 		return true
 	}
 	// The kubelet may have seen the deletion before the cache has.
-	err := s.apiReader.Get(ctx, key, &pod)
+	var pod corev1.Pod
+	err := s.apiReader.Get(ctx, s.podKey(), &pod)
+	if isDenied(err) {
+		// An uninstall deletes the speaker's Role, but its watch stays open and still delivers the deletion.
+		delivered := func(ctx context.Context) (bool, error) { return s.isDeletedInCache(ctx), nil }
+		return wait.PollUntilContextCancel(ctx, cachePollInterval, true, delivered) == nil
+	}
 	return apierrors.IsNotFound(err) || (err == nil && pod.DeletionTimestamp != nil)
+}
+
+// isDeletedInCache reports whether the cache shows that the speaker's Pod is being deleted.
+func (s *speaker) isDeletedInCache(ctx context.Context) bool {
+	var pod corev1.Pod
+	return s.cache.Get(ctx, s.podKey(), &pod) == nil && pod.DeletionTimestamp != nil
 }
 
 // isUninstalled reports whether there is evidence that the speaker's DaemonSet has been deleted.

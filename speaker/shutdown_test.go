@@ -30,6 +30,11 @@ func TestSIGTERM(t *testing.T) {
 			synctest.Wait()
 		}
 	}
+	deleteRole := func(w *world, _ model.NodeName) {
+		w.api.mu.Lock()
+		defer w.api.mu.Unlock()
+		w.api.forbidden = []string{"daemonsets", "pods"}
+	}
 	tests := []struct {
 		name           string
 		before         func(w *world, owner model.NodeName)
@@ -42,6 +47,7 @@ func TestSIGTERM(t *testing.T) {
 			before:         func(w *world, _ model.NodeName) { w.api.down.Store(true) },
 			wantSwitchover: true,
 		},
+		{name: "reboot without the Role", before: deleteRole, wantSwitchover: true},
 		{name: "rollout", before: deletePod},
 		{name: "rollout, then the API server fails", before: func(w *world, owner model.NodeName) {
 			deletePod(w, owner)
@@ -59,6 +65,14 @@ func TestSIGTERM(t *testing.T) {
 		{name: "uninstall, with the Role gone", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) {
 			api.forbidden = []string{"daemonsets", "pods"}
 		})},
+		{
+			name: "uninstall, with the Role gone and the cache behind the kubelet",
+			before: func(w *world, owner model.NodeName) {
+				deleteRole(w, owner)
+				time.AfterFunc(lookupTimeout/2, func() { deletePod(w, owner) })
+			},
+			wantWithdrawal: true,
+		},
 		{name: "forced deletion", before: func(w *world, owner model.NodeName) {
 			w.api.mu.Lock()
 			defer w.api.mu.Unlock()
