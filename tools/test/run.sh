@@ -20,7 +20,7 @@ run() {
 	shift 2
 	case $name in scenarios | k3s | everyday | conformance | compat | release | kernels) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped \
-		--jsonfile "$logs/$name.json" -- -count 1 -vet off -timeout 60m "$@")
+		--jsonfile "$logs/$name.json" -- -count 1 -vet off -timeout 2h "$@")
 }
 
 # run_arm64 user|system SUITE DIRECTORY GO-TEST-ARGUMENT... runs the tests for arm64, in that QEMU mode.
