@@ -191,8 +191,8 @@ func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 			<-previous.done
 			s.wasUp = previous.wasUp
 			s.absence = previous.absence
-			sleep.For(ctx, bgp.MinWait)
 		}
+		sleep.For(ctx, bgp.MinWait) // also without a previous session, because the peer may have been renamed
 		s.run(ctx)
 	})
 	return s

@@ -16,6 +16,23 @@ import (
 // An edit that resets a session must leave the router time to forget the old connection.
 func TestResetPausesBeforeReconnecting(t *testing.T) {
 	t.Parallel()
+	edits := map[string]func(*bgp.Session){
+		"new AS number": func(s *bgp.Session) { s.Key.LocalAS++ },
+		"renamed peer":  func(s *bgp.Session) { s.Peer += "-renamed" },
+	}
+	for name, edit := range edits {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if pause := timeToReconnect(t, edit); pause < bgp.MinWait {
+				t.Errorf("it reconnected after %v, want at least %v", pause, bgp.MinWait)
+			}
+		})
+	}
+}
+
+// timeToReconnect edits a session that has connected, and returns how long the next connection takes to arrive.
+func timeToReconnect(t *testing.T, edit func(*bgp.Session)) time.Duration {
+	t.Helper()
 	router, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
@@ -37,12 +54,10 @@ func TestResetPausesBeforeReconnecting(t *testing.T) {
 	old := accept()
 
 	edited := time.Now()
-	s.Key.LocalAS++
+	edit(&s)
 	d.Set(desired(s))
 	_, _ = io.Copy(io.Discard, old) // until the speaker closes it
 	_ = old.Close()
 	defer accept().Close()
-	if pause := time.Since(edited); pause < bgp.MinWait {
-		t.Errorf("it reconnected after %v, want at least %v", pause, bgp.MinWait)
-	}
+	return time.Since(edited)
 }
