@@ -29,8 +29,6 @@ const cachePollInterval = 10 * time.Millisecond
 // prepareToStop decides after SIGTERM whether the node keeps its VIPs and routes for the next speaker. It
 // reports whether the routes will be withdrawn.
 func (s *speaker) prepareToStop(ctx context.Context) (withdrawing bool) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
 	switch {
 	case !s.willRestart(ctx):
 		s.engine.SetLeaving()
@@ -62,28 +60,37 @@ func (s *speaker) willRestart(ctx context.Context) bool {
 	if s.opts.PodName == "" {
 		return false
 	}
-	if s.isDeletedInCache(ctx) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	var pod corev1.Pod
+	if err := s.cache.Get(ctx, s.podKey(), &pod); err == nil && pod.DeletionTimestamp != nil {
 		return true
 	}
 	// The kubelet may have seen the deletion before the cache has.
-	var pod corev1.Pod
-	err := s.apiReader.Get(ctx, s.podKey(), &pod)
-	if isDenied(err) {
-		// An uninstall deletes the speaker's Role, but its watch stays open and still delivers the deletion.
-		delivered := func(ctx context.Context) (bool, error) { return s.isDeletedInCache(ctx), nil }
-		return wait.PollUntilContextCancel(ctx, cachePollInterval, true, delivered) == nil
+	deleted, err := s.isPodDeleted(ctx, s.apiReader)
+	if !isDenied(err) {
+		return deleted
 	}
-	return apierrors.IsNotFound(err) || (err == nil && pod.DeletionTimestamp != nil)
+	// An uninstall deletes the speaker's Role, and a forced deletion revokes its token. Its watch stays open, and still
+	// delivers the deletion.
+	inCache := func(ctx context.Context) (bool, error) { return s.isPodDeleted(ctx, s.cache) }
+	return wait.PollUntilContextCancel(ctx, cachePollInterval, true, inCache) == nil
 }
 
-// isDeletedInCache reports whether the cache shows that the speaker's Pod is being deleted.
-func (s *speaker) isDeletedInCache(ctx context.Context) bool {
+// isPodDeleted reports whether the speaker's Pod is terminating or gone.
+func (s *speaker) isPodDeleted(ctx context.Context, from client.Reader) (bool, error) {
 	var pod corev1.Pod
-	return s.cache.Get(ctx, s.podKey(), &pod) == nil && pod.DeletionTimestamp != nil
+	err := from.Get(ctx, s.podKey(), &pod)
+	if apierrors.IsNotFound(err) {
+		return true, nil
+	}
+	return pod.DeletionTimestamp != nil, err
 }
 
 // isUninstalled reports whether there is evidence that the speaker's DaemonSet has been deleted.
 func (s *speaker) isUninstalled(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
 	var pod corev1.Pod
 	if s.cache.Get(ctx, s.podKey(), &pod) != nil {
 		return false

@@ -78,6 +78,12 @@ func TestSIGTERM(t *testing.T) {
 			defer w.api.mu.Unlock()
 			w.api.drop(podOf(owner))
 		}},
+		{name: "forced deletion, which revokes the token", before: func(w *world, owner model.NodeName) {
+			deleteRole(w, owner)
+			w.api.mu.Lock()
+			defer w.api.mu.Unlock()
+			w.api.drop(podOf(owner))
+		}},
 		{name: "rollout on a cordoned node", wantSwitchover: true, before: func(w *world, owner model.NodeName) {
 			w.api.edit("nodes//"+string(owner), func(node fakeObject) { node["spec"] = fakeObject{"unschedulable": true} })
 			time.Sleep(time.Second)
