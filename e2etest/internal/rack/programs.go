@@ -71,7 +71,10 @@ func (r *Rack) commandLine(p program) []string {
 	switch p.name {
 	case "vip":
 		vips := lanSubnet().ips(vipHost)
-		return []string{speaker, "vip", fmt.Sprintf("--address=%s,%s", vips[0], vips[1]), "--key-file=" + keyFile}
+		return []string{
+			speaker, "vip", fmt.Sprintf("--address=%s,%s", vips[0], vips[1]), "--key-file=" + keyFile,
+			"--failover-after=250ms", // the default would outlast most bond failovers, and hide whether Herald waits
+		}
 	case "speaker":
 		return []string{
 			speaker, "--kubeconfig=" + r.kubeconfig, "--namespace=" + heraldNamespace, "--node-name=" + p.host,
