@@ -1,7 +1,7 @@
 # Builds the speaker image by default, or the controller image with --target controller.
 # Releases are built with ko instead. See docs/development/releasing.md.
 
-FROM docker.io/library/golang:1.26 AS build
+FROM docker.io/library/golang:1.27 AS build
 ENV CGO_ENABLED=0
 WORKDIR /src
 COPY go.mod go.sum ./

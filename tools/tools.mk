@@ -166,8 +166,7 @@ bin/previous: tools/install/previous.sh
 	$< $@
 	@touch -c $@
 
-# The website's dependencies. Debian 12's Node.js 18 is recent enough.
+# The website's dependencies. package.json names the version of Node.js that it needs.
 tools/site/node_modules: tools/site/package.json tools/site/package-lock.json
-	@command -v npm >/dev/null || tools/install/deps.sh ca-certificates nodejs npm
-	npm --prefix tools/site ci --ignore-scripts --no-audit --no-fund
+	npm --prefix tools/site ci --engine-strict --ignore-scripts --no-audit --no-fund
 	@touch $@

@@ -20,6 +20,8 @@ jobs:
         with:
           fetch-depth: 0 # the previous release is built from the history
           persist-credentials: false
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+        with: {node-version-file: tools/site/package.json}
       - name: Choose the container image
         run: echo "IMAGE=golang:$(cat .github/go-version)-bookworm" >>"$GITHUB_ENV"
       - name: Prepare and check the host's kernel
@@ -52,8 +54,9 @@ jobs:
             --volume "$RUNNER_TEMP/go/build:/root/.cache/go-build" \
             --volume "$RUNNER_TEMP/go/mod:/go/pkg/mod" \
             --volume "$RUNNER_TEMP/micromamba:/usr/local/bin/micromamba:ro" \
+            --volume "$(npm prefix --global):/opt/node:ro" \
             --env CI=true --env GITHUB_RUN_NUMBER \
-            "$IMAGE" bash -euo pipefail -c "git config --system safe.directory '*'; $COMMAND"
+            "$IMAGE" bash -euo pipefail -c "PATH+=:/opt/node/bin; git config --system safe.directory '*'; $COMMAND"
         env:
           COMMAND: ${{ inputs.command || '.ci/run' }}
       - name: Let the runner read the cache
