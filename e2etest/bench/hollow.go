@@ -139,7 +139,7 @@ func (c *cluster) createNodeObject(ctx context.Context, name string, ip netip.Ad
 	if err != nil {
 		return err
 	}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Status: template.Status}
+	node := &corev1.Node{Name: name, Labels: labels, Status: template.Status}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: ip.String()}}
 	_, err = c.Kube.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{})
 	return err
@@ -267,7 +267,7 @@ func (c *cluster) createFakeEndpoint(ctx context.Context, service string) error 
 func endpointSlice(service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	labels := map[string]string{discoveryv1.LabelServiceName: service}
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Name: service, Labels: labels},
+		Name: service, Labels: labels,
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Port: new(int32(80))}},
 		Endpoints:   endpoints,

@@ -77,7 +77,7 @@ type livePool struct {
 func (p livePool) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 	page := list.(*metav1.PartialObjectMetadataList)
 	page.ResourceVersion = "100"
-	page.Items = []metav1.PartialObjectMetadata{{ObjectMeta: metav1.ObjectMeta{ResourceVersion: p.version}}}
+	page.Items = []metav1.PartialObjectMetadata{{ResourceVersion: p.version}}
 	return p.err
 }
 

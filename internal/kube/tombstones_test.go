@@ -99,7 +99,7 @@ func TestTombstones(t *testing.T) {
 func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
 	t.Helper()
 	var state atomic.Pointer[crdState]
-	all := &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "all"}}
+	all := &v1beta1.L2Advertisement{Namespace: "herald", Name: "all"}
 	if fresh {
 		all.CreationTimestamp = metav1.NewTime(time.Now())
 	}
@@ -137,7 +137,7 @@ func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
 func TestTombstonesOnStandby(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "all"}}
+		all := &v1beta1.L2Advertisement{Namespace: "herald", Name: "all"}
 		f := start(t, controllerSelection(), func(s *server) {
 			s.definition = func(string) (*metav1.PartialObjectMetadata, error) {
 				return (&crdState{age: time.Hour, deleted: true}).metadata()

@@ -16,7 +16,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
@@ -142,7 +141,7 @@ func testWriter(api *fakeAPI) *writerFixture {
 func write(name string) status.Write {
 	return status.Write{
 		Object: &v1beta1.IPAddressPool{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: name, ResourceVersion: "1"},
+			Namespace: "herald", Name: name, ResourceVersion: "1",
 		},
 		Patch:     []byte("{}"),
 		PatchType: types.MergePatchType,

@@ -40,7 +40,7 @@ func TestRoutersBFDAfterReset(t *testing.T) { //nolint:paralleltest // only one 
 	clear(o.peers)
 	o.profiles["slow"] = &v1beta1.BFDProfile{
 		ObjectMeta: churnMeta("slow"),
-		Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(20))},
+		Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: new(int32(20))},
 	}
 	for i := 1; i <= sessions; i++ {
 		source := fmt.Sprintf("10.0.97.%d", i)

@@ -66,7 +66,7 @@ func newObjects(other netip.AddrPort) *objects {
 	for i, name := range []string{"live-frr", "live-bird", "idle"} {
 		o.profiles[name] = &v1beta1.BFDProfile{
 			ObjectMeta: churnMeta(name),
-			Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(10 + i))},
+			Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: new(int32(10 + i))},
 		}
 	}
 	o.peers["frr"] = churnPeer("frr", "10.0.90.254", 179)
@@ -95,8 +95,6 @@ func churnPeer(name, address string, port uint16) *v1beta2.BGPPeer {
 		},
 	}
 }
-
-func of[T any](v T) *T { return &v }
 
 // read is what the caches would return.
 func (o *objects) read() snapshot.Objects {
@@ -268,10 +266,10 @@ func (o *objects) advertisement(r *rand.Rand) string {
 		)
 	}
 	if r.IntN(3) == 0 {
-		spec.AggregationLength = of(int32(24 + r.IntN(9)))
+		spec.AggregationLength = new(int32(24 + r.IntN(9)))
 	}
 	if r.IntN(3) == 0 {
-		spec.LocalPref = of(uint32(r.IntN(300)))
+		spec.LocalPref = new(uint32(r.IntN(300)))
 	}
 	if r.IntN(3) == 0 {
 		spec.Weighted = v1beta1.BGPWeightedEndpoints
@@ -378,12 +376,12 @@ func (o *objects) profile(r *rand.Rand) string {
 		return "BFD profile " + name + " is deleted"
 	}
 	p := &v1beta1.BFDProfile{ObjectMeta: churnMeta(name)}
-	p.Spec.TransmitInterval = of(int32(200 + r.IntN(300)))
-	p.Spec.ReceiveInterval = of(int32(200 + r.IntN(300)))
-	p.Spec.DetectMultiplier = of(int32(10 + r.IntN(10)))
-	p.Spec.EchoMode = of(r.IntN(2) == 0)
+	p.Spec.TransmitInterval = new(int32(200 + r.IntN(300)))
+	p.Spec.ReceiveInterval = new(int32(200 + r.IntN(300)))
+	p.Spec.DetectMultiplier = new(int32(10 + r.IntN(10)))
+	p.Spec.EchoMode = new(r.IntN(2) == 0)
 	if name == "idle" {
-		p.Spec.TransmitInterval = of(int32(r.IntN(1000))) // some are invalid
+		p.Spec.TransmitInterval = new(int32(r.IntN(1000))) // some are invalid
 	}
 	o.profiles[name] = p
 	return fmt.Sprintf("BFD profile %s sends every %d ms", name, *p.Spec.TransmitInterval)

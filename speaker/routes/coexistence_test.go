@@ -63,7 +63,7 @@ func TestRoutersWithFRROnNode(t *testing.T) { //nolint:paralleltest // its inter
 	o.peers["frr"].Spec.BFDProfile = "default"
 	o.profiles["default"] = &v1beta1.BFDProfile{
 		ObjectMeta: churnMeta("default"),
-		Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(6))},
+		Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: new(int32(6))},
 	}
 	s := runSideWithHoldDown(t, o, 0) // as in a migration
 	s.plan()

@@ -37,7 +37,7 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 	o.peers["frr"] = churnPeer("frr", "10.0.95.254", 179)
 	o.peers["frr"].Spec.BFDProfile = "fast"
 	o.profiles["fast"] = &v1beta1.BFDProfile{ObjectMeta: churnMeta("fast"), Spec: v1beta1.BFDProfileSpec{
-		TransmitInterval: of(int32(100)), ReceiveInterval: of(int32(100)), DetectMultiplier: of(int32(20)),
+		TransmitInterval: new(int32(100)), ReceiveInterval: new(int32(100)), DetectMultiplier: new(int32(20)),
 	}}
 	s := runBGPStack(t, o)
 	s.plan()

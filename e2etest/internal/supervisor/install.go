@@ -30,7 +30,7 @@ const release = "herald"
 
 // install puts the namespace and then the chart, or the manifests, into the cluster. It does not wait for Pods.
 func (s *Supervisor) install(ctx context.Context) error {
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.opts.Namespace}}
+	ns := &corev1.Namespace{Name: s.opts.Namespace}
 	_, err := s.client.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("namespace %s: %w", s.opts.Namespace, err)

@@ -198,7 +198,7 @@ func (c *chaos) editRandomObject(t *testing.T) {
 			metav1.PatchOptions{})
 	default:
 		s := &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{}},
+			Name: name, Annotations: map[string]string{},
 			Spec: corev1.ServiceSpec{
 				Type:  corev1.ServiceTypeLoadBalancer,
 				Ports: []corev1.ServicePort{{Port: int32(8000 + c.IntN(4))}},

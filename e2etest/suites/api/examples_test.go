@@ -30,7 +30,7 @@ func (s suite) examples(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, doc := range bytes.Split(text, []byte("\n---\n")) {
+		for doc := range bytes.SplitSeq(text, []byte("\n---\n")) {
 			u := &unstructured.Unstructured{Object: map[string]any{}}
 			if err := decode(doc, &u.Object); err != nil {
 				t.Fatalf("%s: %v", file, err)

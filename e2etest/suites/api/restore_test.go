@@ -44,7 +44,7 @@ func TestRestoredEtcd(t *testing.T) {
 	c.start(t).waitReady(t) // a standby, because the leader exits if it cannot renew its Lease
 	for i := range 1000 {   // advance the resource version far beyond the backup
 		if _, err := c.kube.CoreV1().ConfigMaps("default").Create(t.Context(),
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "x"}}, metav1.CreateOptions{}); err != nil {
+			&corev1.ConfigMap{GenerateName: "x"}, metav1.CreateOptions{}); err != nil {
 			t.Fatalf("ConfigMap %d: %v", i, err)
 		}
 	}

@@ -86,7 +86,7 @@ func template(t *testing.T, program string, args ...string) objects {
 func decode(text string) (objects, error) {
 	codecs := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict)
 	var objs objects
-	for _, doc := range strings.Split("\n"+text, "\n---") {
+	for doc := range strings.SplitSeq("\n"+text, "\n---") {
 		if blank(doc) {
 			continue
 		}

@@ -177,7 +177,7 @@ func (c *controlPlane) stop() error {
 func createObjects(ctx context.Context, client kubernetes.Interface, status lab.Status) error {
 	var errs []error
 	for _, name := range []string{status.Namespace, status.Name} {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		namespace := &corev1.Namespace{Name: name}
 		_, err := client.CoreV1().Namespaces().Create(ctx, namespace, metav1.CreateOptions{})
 		errs = append(errs, err)
 	}

@@ -27,7 +27,7 @@ func speakers(lines ...string) map[model.NodeName]*announce.Speaker {
 		name, rest, _ := strings.Cut(line, ":")
 		name, lost := strings.CutSuffix(name, "!")
 		s := &announce.Speaker{Node: model.NodeName(name), KubeletLost: lost}
-		for _, n := range strings.Fields(rest) {
+		for n := range strings.FieldsSeq(rest) {
 			s.Unreachable = append(s.Unreachable, model.NodeName(n))
 		}
 		out[s.Node] = s

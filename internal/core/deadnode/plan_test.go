@@ -43,7 +43,7 @@ func (c cluster) snapshot() *deadnode.Snapshot {
 		History:  deadnode.History{},
 	}
 	maps.Copy(s.History, c.history)
-	for _, word := range strings.Fields(c.speakers) {
+	for word := range strings.FieldsSeq(c.speakers) {
 		name, report, _ := strings.Cut(word, ":")
 		node, lost := strings.CutSuffix(name, "!")
 		speaker := &announce.Speaker{Node: model.NodeName(node), KubeletLost: lost}
@@ -56,12 +56,12 @@ func (c cluster) snapshot() *deadnode.Snapshot {
 		}
 		s.Speakers[speaker.Node] = speaker
 	}
-	for _, word := range strings.Fields(c.endpoints) {
+	for word := range strings.FieldsSeq(c.endpoints) {
 		name, nodes, _ := strings.Cut(word, "=")
 		name, needsReadiness := strings.CutSuffix(name, "!")
 		key := model.ServiceKey{Namespace: "default", Name: name}
 		s.Served[key] = strings.ToLower(name) == name
-		for _, n := range strings.Split(nodes, ",") {
+		for n := range strings.SplitSeq(nodes, ",") {
 			s.Endpoints = append(s.Endpoints, deadnode.Endpoint{
 				Service: key, Node: model.NodeName(n), Pod: pod(strings.ToLower(name), n),
 				NeedsReadiness: needsReadiness,

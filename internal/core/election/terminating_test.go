@@ -18,7 +18,7 @@ import (
 var vip = netip.MustParseAddr("192.0.2.1")
 
 func nodes(names string) (out []announce.Candidate) {
-	for _, n := range strings.Fields(names) {
+	for n := range strings.FieldsSeq(names) {
 		out = append(out, announce.Candidate{Node: model.NodeName(n), Score: 50})
 	}
 	return out

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
@@ -35,7 +34,7 @@ func SetDrained(ctx context.Context, c client.Client, node string, drained bool)
 	if drained {
 		value = new("true")
 	}
-	obj := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	obj := &corev1.Node{Name: node}
 	err := cluster.SetAnnotation(ctx, c, obj, api.AnnotationDrain, value)
 	if apierrors.IsForbidden(err) {
 		err = fmt.Errorf("%w (requires permission to patch Nodes)", err)

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
@@ -122,7 +121,7 @@ func (r *moveRequest) cleanUp(ctx context.Context, c client.Client) {
 
 // setMoveAnnotation sets the annotation that requests a move or, if value is nil, removes it.
 func setMoveAnnotation(ctx context.Context, c client.Client, key model.ServiceKey, value *string) error {
-	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	svc := &corev1.Service{Namespace: key.Namespace, Name: key.Name}
 	return cluster.SetAnnotation(ctx, c, svc, api.AnnotationL2MoveTo, value)
 }
 

@@ -51,7 +51,7 @@ func storedInDump(k *kind, manifest *unstructured.Unstructured) (*unstructured.U
 func (p *previewer) aliasSharingKeys(objects []*unstructured.Unstructured) (notes []string) {
 	services := corev1.SchemeGroupVersion.WithKind(kindService)
 	sharingKey := func(obj metav1.Object) (key, annotation string) {
-		return snapshot.SharingKey(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Annotations: obj.GetAnnotations()}})
+		return snapshot.SharingKey(&corev1.Service{Annotations: obj.GetAnnotations()})
 	}
 	var sharing []*unstructured.Unstructured
 	aliases := map[string]string{}

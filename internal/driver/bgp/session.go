@@ -241,8 +241,7 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := dial(dialCtx, s.key.Endpoint, func(router netip.Addr) *bgp.Conflict { return s.check(ctx, router) })
-	var conflict *bgp.Conflict
-	if errors.As(err, &conflict) {
+	if conflict, ok := errors.AsType[*bgp.Conflict](err); ok {
 		return conflict.Outcome, time.Since(start)
 	}
 	if err != nil {

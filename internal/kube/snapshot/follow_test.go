@@ -84,8 +84,8 @@ func TestChangedPortReachesService(t *testing.T) {
 
 func TestOnlyRelevantObjectsChangeTheConfiguration(t *testing.T) {
 	t.Parallel()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{}}}
-	ad := &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "all"}}
+	node := &corev1.Node{Name: "n1", Labels: map[string]string{}}
+	ad := &v1beta1.L2Advertisement{Namespace: ns, Name: "all"}
 	var namespaces []*corev1.Namespace
 	var follower snapshot.ConfigFollower
 	for _, step := range []struct {

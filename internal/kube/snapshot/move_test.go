@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -33,7 +32,7 @@ func TestMove(t *testing.T) {
 		"node2 2026-03-01T12:00:00-23:60":   {},
 	} {
 		got := moveRequest(&corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{api.AnnotationL2MoveTo: value}},
+			Annotations: map[string]string{api.AnnotationL2MoveTo: value},
 		})
 		if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 			t.Errorf("%q (-want +got):\n%s", value, diff)

@@ -16,8 +16,6 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-func limitOf(n int32) *int32 { return &n }
-
 func reserve(name string, minute int, spec v1alpha1.IPReservationSpec,
 	status ...v1alpha1.ReservedAddress) *v1alpha1.IPReservation {
 	return &v1alpha1.IPReservation{
@@ -38,7 +36,7 @@ func TestReservations(t *testing.T) {
 	}
 	got := build(snapshot.Objects{Reservations: []*v1alpha1.IPReservation{
 		reserve("number", 3, v1alpha1.IPReservationSpec{
-			Pool: "main", IPv4: limitOf(2),
+			Pool: "main", IPv4: new(int32(2)),
 			ServiceSelectors: []v1beta1.LabelSelector{{MatchLabels: map[string]string{"tier": "web"}}},
 		},
 			v1alpha1.ReservedAddress{Address: "192.0.2.9", LastUsedBy: []string{"b", "a"}},
@@ -81,10 +79,10 @@ func TestQuotas(t *testing.T) {
 		Spec: v1beta1.IPAddressPoolSpec{
 			Addresses: []string{"192.0.2.0/24"},
 			Quotas: []v1beta1.NamespaceQuota{
-				{IPv4: limitOf(2)},
-				{Namespaces: []string{"shop", "bank"}, IPv4: limitOf(0), IPv6: limitOf(5)},
+				{IPv4: new(int32(2))},
+				{Namespaces: []string{"shop", "bank"}, IPv4: new(int32(0)), IPv6: new(int32(5))},
 				{NamespaceSelectors: []v1beta1.LabelSelector{{MatchLabels: map[string]string{"class": "gold"}}},
-					IPv6: limitOf(1)},
+					IPv6: new(int32(1))},
 			},
 		}}
 	got := build(snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool}})

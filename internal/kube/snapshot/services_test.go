@@ -444,8 +444,8 @@ func TestNodesAndNamespaces(t *testing.T) {
 	objs := snapshot.Objects{
 		Nodes: []*corev1.Node{down, up},
 		Namespaces: []*corev1.Namespace{
-			{ObjectMeta: metav1.ObjectMeta{Name: "z"}},
-			{ObjectMeta: metav1.ObjectMeta{Name: "y", Labels: map[string]string{"a": "b"}}},
+			{Name: "z"},
+			{Name: "y", Labels: map[string]string{"a": "b"}},
 		},
 	}
 	got := build(objs)

@@ -31,7 +31,7 @@ func tenantCluster(services ...*corev1.Service) snapshot.Objects {
 	o.Pools[0].Spec.Addresses = []string{"192.0.2.0/28", "2001:db8::/64"}
 	o.Pools[0].Spec.Quotas = []v1beta1.NamespaceQuota{{IPv4: new(int32(tenantQuota)), IPv6: new(int32(tenantQuota))}}
 	for _, name := range []string{"bank", "shop"} {
-		o.Namespaces = append(o.Namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		o.Namespaces = append(o.Namespaces, &corev1.Namespace{Name: name})
 	}
 	return o
 }
@@ -104,7 +104,7 @@ func (h hostileTenant) play(t *testing.T) {
 	victim.Namespace = "bank"
 	victim.Annotations[api.AnnotationAllowSharedIP] = secretKey
 	o := tenantCluster(victim, service("a", both), service("b", both), service("c", both))
-	o.Reservations = []*v1alpha1.IPReservation{{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "r"}}}
+	o.Reservations = []*v1alpha1.IPReservation{{Namespace: "shop", Name: "r"}}
 	o = apply(t, o, reconcileWithQuotas(o))
 	want := snapshot.Assigned(o.Services[0])
 
