@@ -1,4 +1,4 @@
-# Runs .ci/run, which also works on any Debian machine. Other workflows call this one.
+# Runs .ci/run, which also works on any Debian machine with Go and Node.js. Other workflows call this one.
 name: test
 on:
   push: {branches: [main]}
