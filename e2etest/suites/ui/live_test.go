@@ -94,6 +94,15 @@ func TestRestart(t *testing.T) {
 	b.waitFor(".stale #details[open]", "shop/api", "Stale since", "Waiting for heraldctl")
 }
 
+// The browser reports a closed dialog only with its next frame. That must not undo a click in between.
+func TestClickRightAfterClosing(t *testing.T) {
+	b := open(t, "--server", startAPIServer(t).URL)
+	b.click(webLink)
+	b.waitFor(".live #details[open]", "Service shop/web has 192.168.2.130")
+	b.eval("document.querySelector('#details').close(); document.querySelector(`" + apiLink + "`).click()")
+	b.waitFor(".live #details[open]", "Service shop/api has 192.168.2.131")
+}
+
 // An update reaches the page, with or without permission to watch, and leaves the keyboard focus where it is.
 func TestUpdateKeepsFocus(t *testing.T) {
 	for name, noWatch := range map[string]bool{"watch": false, "list only": true} {

@@ -23,6 +23,12 @@ export function showDetails(name, screen) {
   }
 }
 
+// onDetailsClosed calls the listener with the name of the Service that the dialog showed. The browser reports that only
+// with its next frame, so the user may have chosen another Service by then.
 export function onDetailsClosed(listener) {
-  dialog.addEventListener("close", listener);
+  dialog.addEventListener("close", () => {
+    if (!dialog.open) {
+      listener(document.getElementById("details-name").textContent);
+    }
+  });
 }

@@ -35,6 +35,12 @@ function followRoute() {
   poller.follow(route.params());
 }
 
+function leaveService(name) {
+  if (route.get("service") === name) {
+    location.replace(route.toService(""));
+  }
+}
+
 function focusSearchOnSlash(event) {
   if (event.key === "/" && event.target !== searchField) {
     event.preventDefault();
@@ -44,7 +50,7 @@ function focusSearchOnSlash(event) {
 }
 
 searchField.addEventListener("input", () => location.replace(route.toSearch(searchField.value)));
-onDetailsClosed(() => location.replace(route.toService("")));
+onDetailsClosed(leaveService);
 addEventListener("hashchange", followRoute);
 addEventListener("keydown", focusSearchOnSlash);
 addEventListener("resize", drawLines);
