@@ -220,7 +220,7 @@ func TestFlagsAreKnown(t *testing.T) {
 		}
 		for _, arg := range pod.Containers[0].Args {
 			flag, _, _ := strings.Cut(arg, "=")
-			if !strings.Contains(help+more, flag+" ") && !strings.Contains(help+more, flag+"[=") {
+			if !strings.Contains(help+more, flag+" ") && !strings.Contains(help+more, flag+"[=true|false] ") {
 				t.Errorf("%s has no %s flag", name, flag)
 			}
 		}
