@@ -267,7 +267,8 @@ func (c *cluster) createFakeEndpoint(ctx context.Context, service string) error 
 func endpointSlice(service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	labels := map[string]string{discoveryv1.LabelServiceName: service}
 	return &discoveryv1.EndpointSlice{
-		Name: service, Labels: labels,
+		Name:        service,
+		Labels:      labels,
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Port: new(int32(80))}},
 		Endpoints:   endpoints,

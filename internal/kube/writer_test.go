@@ -141,7 +141,9 @@ func testWriter(api *fakeAPI) *writerFixture {
 func write(name string) status.Write {
 	return status.Write{
 		Object: &v1beta1.IPAddressPool{
-			Namespace: "herald", Name: name, ResourceVersion: "1",
+			Namespace:       "herald",
+			Name:            name,
+			ResourceVersion: "1",
 		},
 		Patch:     []byte("{}"),
 		PatchType: types.MergePatchType,

@@ -198,7 +198,8 @@ func (c *chaos) editRandomObject(t *testing.T) {
 			metav1.PatchOptions{})
 	default:
 		s := &corev1.Service{
-			Name: name, Annotations: map[string]string{},
+			Name:        name,
+			Annotations: map[string]string{},
 			Spec: corev1.ServiceSpec{
 				Type:  corev1.ServiceTypeLoadBalancer,
 				Ports: []corev1.ServicePort{{Port: int32(8000 + c.IntN(4))}},

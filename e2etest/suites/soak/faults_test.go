@@ -194,7 +194,8 @@ func (s *soak) createService(ctx context.Context, name, pool, app string) error 
 		policy = corev1.ServiceExternalTrafficPolicyCluster
 	}
 	service := &corev1.Service{
-		Name: name, Annotations: map[string]string{poolAnnotation: pool},
+		Name:        name,
+		Annotations: map[string]string{poolAnnotation: pool},
 		Spec: corev1.ServiceSpec{
 			Type:                  corev1.ServiceTypeLoadBalancer,
 			IPFamilyPolicy:        new(corev1.IPFamilyPolicyRequireDualStack),

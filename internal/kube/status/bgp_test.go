@@ -169,7 +169,8 @@ func TestBGPReports(t *testing.T) {
 	}
 	sessions[0].OwnerReferences[0].UID = "u1"
 	foreign := &v1alpha1.BGPSession{
-		Name: "n2.tor", Labels: map[string]string{api.LabelNode: "n2"},
+		Name:   "n2.tor",
+		Labels: map[string]string{api.LabelNode: "n2"},
 	}
 	sessions = append(sessions, foreign)
 	desired = bgp.Desired{}
