@@ -45,7 +45,7 @@ func renderFiles(root string) (map[string]string, error) {
 				BGPNodeMemory, SpeakerCPU, ControllerCPU, ControllerMemory, newServiceCost()),
 		},
 		benchmarksFile: {
-			"runs":        rs.runs(),
+			"hosts":       rs.hosts(),
 			"failover":    rs.details(L2Setups(), NodeFailure, PodFailure, NodeHang),
 			"connections": rs.details(Setups(), L2Rollout, BGPRollout, BGPGracefulRollout, BGPNodeAdded),
 			"bgp":         rs.details(Setups(), BGPNodeCPU, BGPNodeMemory, BGPNodeProcesses, BFDFailure, BFDRecovery),

@@ -118,22 +118,14 @@ func (rs Results) details(setups []Setup, metrics ...Metric) string {
 	return markdown(table)
 }
 
-// runs returns a paragraph for each run that contributed a result.
-func (rs Results) runs() string {
-	paragraphs := rs.distinct(func(r Result) string {
-		return fmt.Sprintf("Measured on %s at commit `%s` (%s).\n", r.Date, r.Commit, r.Host)
-	})
-	return strings.Join(paragraphs, "\n")
-}
-
-// distinct returns the sorted descriptions of the results, without duplicates.
-func (rs Results) distinct(describe func(Result) string) []string {
-	var texts []string
+// hosts returns a paragraph for each kind of host that contributed a result.
+func (rs Results) hosts() string {
+	var paragraphs []string
 	for _, r := range rs {
-		texts = append(texts, describe(r))
+		paragraphs = append(paragraphs, fmt.Sprintf("Measured on: %s.\n", r.Host))
 	}
-	slices.Sort(texts)
-	return slices.Compact(texts)
+	slices.Sort(paragraphs)
+	return strings.Join(slices.Compact(paragraphs), "\n")
 }
 
 func header(setups []Setup) []string {
