@@ -26,9 +26,7 @@ func (s *Supervisor) startRouters(ctx context.Context) error {
 		if err := os.WriteFile(config, []byte(r.Config), 0o644); err != nil {
 			return fmt.Errorf("router %s: %w", r.Name, err)
 		}
-		err := netdev.Sysctl(netdev.Path(r.Name), "ipv4.ip_forward=1", "-ipv6.conf.all.forwarding=1",
-			"-ipv4.fib_multipath_hash_policy=1", "-ipv6.fib_multipath_hash_policy=1")
-		if err != nil {
+		if err := enableRouting(r.Name); err != nil {
 			return fmt.Errorf("router %s: %w", r.Name, err)
 		}
 		start := s.startBIRD
@@ -40,6 +38,22 @@ func (s *Supervisor) startRouters(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// enableRouting makes a host forward packets. Like a real router, it chooses an ECMP path by their headers alone.
+//
+// That takes the custom hash policy, 3. The usual policy for ports, 1, prefers the random hash of the sender's socket,
+// which a veth pair passes on. Packets with the same IPs and ports would then take different paths without any rehash.
+func enableRouting(host string) error {
+	const fiveTuple = "0x37" // the source and destination IPs, the protocol, and both ports
+	return netdev.Sysctl(netdev.Path(host),
+		"ipv4.ip_forward=1",
+		"-ipv4.fib_multipath_hash_policy=3",
+		"-ipv4.fib_multipath_hash_fields="+fiveTuple,
+		"-ipv6.conf.all.forwarding=1",
+		"-ipv6.fib_multipath_hash_policy=3",
+		"-ipv6.fib_multipath_hash_fields="+fiveTuple,
+	)
 }
 
 func (s *Supervisor) startBIRD(ctx context.Context, name, dir, config string) error {
