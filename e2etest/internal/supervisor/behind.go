@@ -21,8 +21,8 @@ func buildExternalHosts(p plan) error {
 		if err := build(h); err != nil {
 			return err
 		}
-		// By default, a socket's hash changes with each retransmission timeout. So does its IPv6 flow label, and wherever
-		// ECMP uses either one, a connection would try one path after the other.
+		// By default, a socket's hash changes with each retransmission timeout. So does its IPv6 flow label, and
+		// wherever ECMP uses either one, a connection would try one path after the other.
 		if err := netdev.Sysctl(netdev.Path(h.name), "-core.txrehash=0"); err != nil {
 			return err
 		}
