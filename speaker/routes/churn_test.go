@@ -97,9 +97,29 @@ func (s *bgpStack) awaitUp(t *testing.T, peer string) {
 	router.Await(t, "session with "+peer, func() bool { return s.state(peer).State == bgp.Established })
 }
 
-// churnRouters are FRR and BIRD, each behind a cable of its own, with BFD and a
-// password, and a third one that lets anybody in.
-func churnRouters(t *testing.T) (f *router.FRR, b *router.Daemon, other *permissiveRouter) {
+// stayedUp reports whether a session still has the connection that it had earlier. The count of OPEN messages would not
+// tell, because a session that replaces another one counts from zero.
+func stayedUp(was, is bgp.SessionState) bool {
+	return is.State == bgp.Established && is.Since.Equal(was.Since)
+}
+
+// resetControl changes the key of the peer "control", and waits until its session is back. That shows that stayedUp
+// sees a reset. It also lets the other peers connect, whose keys rarely last for the pause before a first connection.
+func (s *bgpStack) resetControl(t *testing.T) {
+	t.Helper()
+	was := s.state("control")
+	peer := s.objects.peers["control"].DeepCopy()
+	peer.Spec.RouterID = netip.MustParseAddr(peer.Spec.RouterID).Next().String()
+	s.objects.peers["control"] = peer
+	s.plan()
+	router.Await(t, "a new connection after the router ID has changed", func() bool {
+		is := s.state("control")
+		return is.State == bgp.Established && !stayedUp(was, is)
+	})
+}
+
+// churnRouters are FRR and BIRD, each behind a cable of its own, with BFD and a password.
+func churnRouters(t *testing.T) (f *router.FRR, b *router.Daemon) {
 	t.Helper()
 	node := netns.Host(t)
 	var far [2]*netns.NS
@@ -126,7 +146,7 @@ protocol device {}
 protocol bfd { interface "eth0" { interval 300 ms; multiplier 10; }; }
 protocol bgp node { local as 64600; neighbor 10.0.91.1 as 64512; password "of-bird"; hold time 90; bfd on; ipv4 { import all; export none; }; }
 `)
-	return f, b, newPermissiveRouter(t)
+	return f, b
 }
 
 // permissiveRouter accepts any session, without a password.
@@ -135,9 +155,9 @@ type permissiveRouter struct {
 	accepted atomic.Int64
 }
 
-func newPermissiveRouter(t *testing.T) *permissiveRouter {
+func newPermissiveRouter(t *testing.T, ip string) *permissiveRouter {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:11790") // the namespace is the test's; a BGPPeer has no port above 16384
+	l, err := net.Listen("tcp", ip+":11790") // the namespace is the test's; a BGPPeer has no port above 16384
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,11 +206,14 @@ func prefixesIn(text string) []string {
 // both have what is desired. Objects go in, as a user writes them, and packets
 // come out.
 func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host busy, others measure time
-	f, b, other := churnRouters(t)
+	f, b := churnRouters(t)
+	other := newPermissiveRouter(t, "127.0.0.1")
+	control := newPermissiveRouter(t, "127.0.0.2")
 	o := newObjects(other.at)
+	o.peers["control"] = churnPeer("control", control.at.Addr().String(), control.at.Port())
 	s := runBGPStack(t, o)
 	s.plan()
-	for _, peer := range []string{"bird", "frr", "other-a"} {
+	for _, peer := range []string{"bird", "frr", "other-a", "control"} {
 		s.awaitUp(t, peer)
 	}
 	router.Await(t, "BFD with both", func() bool {
@@ -219,8 +242,9 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 		if n%100 > 0 {
 			continue
 		}
+		s.resetControl(t)
 		for peer, was := range before {
-			if is := s.state(peer); is.State != bgp.Established || is.Sent[bgp.TypeOpen] != was.Sent[bgp.TypeOpen] {
+			if is := s.state(peer); !stayedUp(was, is) {
 				t.Fatalf("event %d: the session with %s is %+v, the last events were:\n%s",
 					n, peer, is, strings.Join(last, "\n"))
 			}
@@ -234,9 +258,6 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 	o.announceMost()
 	s.plan()
 	s.checkRouters(t, f, b, before)
-	if n := other.accepted.Load() - others; n < int64(*churn)/200 {
-		t.Errorf("sessions whose keys change all the time were made %d times: the test does not see resets", n)
-	}
 }
 
 // checkRouters: the routers have what is desired, and lost no session.
@@ -245,8 +266,7 @@ func (s *bgpStack) checkRouters(t *testing.T, f *router.FRR, b *router.Daemon, b
 	s.checkRoutes(t, "frr", func() string { return f.Show("show bgp ipv4 unicast") })
 	s.checkRoutes(t, "bird", func() string { return b.Show("show", "route", "protocol", "node") })
 	for peer, was := range before {
-		if is := s.state(peer); is.State != bgp.Established || is.Sent[bgp.TypeOpen] != was.Sent[bgp.TypeOpen] ||
-			is.LastError != was.LastError {
+		if is := s.state(peer); !stayedUp(was, is) || is.LastError != was.LastError {
 			t.Errorf("session with %s: %+v, it was %+v", peer, is, was)
 		}
 	}

@@ -36,7 +36,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
  neighbor 10.0.94.1 password first
 `,
 	)
-	permissive := newPermissiveRouter(t)
+	permissive := newPermissiveRouter(t, "127.0.0.1")
 
 	o := newObjects(permissive.at)
 	clear(o.peers)
