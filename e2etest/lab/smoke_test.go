@@ -55,7 +55,7 @@ func TestLab(t *testing.T) {
 	}{
 		{"streaming lists", streamingLists},
 		{"Pods", runPods}, {"side by side", sideBySide}, {"networks", breakNetworks}, {"nodes", breakNodes},
-		{"reset", reset}, {"routers", routers}, {"cables", cables}, {"dirty", resetDirty},
+		{"reset", reset}, {"routers", routers}, {"cables", cables}, {"ECMP", ecmp}, {"dirty", resetDirty},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(t, l, o) }) {
 			return
