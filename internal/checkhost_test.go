@@ -89,8 +89,11 @@ func TestCheckHost(t *testing.T) {
 		"limit":             {"echo 128 >proc/sys/fs/inotify/max_user_instances", "max_user_instances=1024", true},
 		"inherited setting": {"echo 2 >proc/sys/net/ipv4/conf/all/rp_filter", "devconf_inherit_init_net=2", true},
 		"option":            {"sed -i /TCP_MD5SIG/d " + kernelConfig, "built without CONFIG_TCP_MD5SIG\n", false},
-		"no configuration":  {"rm " + kernelConfig, "modprobe configs", false},
-		"cgroups":           {"echo >proc/mounts", "cgroup v2 is not mounted", false},
+		"old kernel": {
+			"echo 5.4.0 >proc/sys/kernel/osrelease; mv " + kernelConfig + " boot/config-5.4.0", "5.14 or newer", false,
+		},
+		"no configuration": {"rm " + kernelConfig, "modprobe configs", false},
+		"cgroups":          {"echo >proc/mounts", "cgroup v2 is not mounted", false},
 		// The fake host does not unload profiles, like a host on which a fix has no effect.
 		"tcpdump": {"echo 'tcpdump (enforce)' >sys/kernel/security/apparmor/profiles", "confines tcpdump", false},
 	} {

@@ -15,6 +15,8 @@ options=(
 	NET_NS PID_NS USER_NS INOTIFY_USER OVERLAY_FS:overlay TUN:tun
 	# Links and sockets.
 	IPV6:ipv6 PACKET:af_packet VETH:veth BRIDGE:bridge MACVLAN:macvlan NET_SCH_TBF:sch_tbf TCP_MD5SIG
+	# ECMP, for the lab's routers.
+	IP_ROUTE_MULTIPATH
 	# nftables, for the speaker, kube-proxy and the lab's switch.
 	NF_TABLES:nf_tables NF_TABLES_INET NF_TABLES_ARP NF_TABLES_BRIDGE NF_TABLES_NETDEV BRIDGE_NETFILTER:br_netfilter
 	NF_CONNTRACK:nf_conntrack NF_CT_NETLINK:nf_conntrack_netlink NF_NAT:nf_nat NF_LOG_SYSLOG:nf_log_syslog
@@ -76,6 +78,14 @@ check_options() {
 	((${#unloaded[@]} == 0)) || fixable "kernel modules are not loaded" "modprobe --all ${unloaded[*]}"
 }
 
+check_version() {
+	local release oldest=5.14
+	release=$(setting kernel.osrelease)
+	sort --version-sort --check=quiet <<<"$oldest"$'\n'"$release" ||
+		missing "Linux $release is too old: the lab's routers need fib_multipath_hash_fields" \
+			"boot Linux $oldest or newer"
+}
+
 check_cgroups() {
 	grep -q '^[^ ]* [^ ]* cgroup2 rw' "$root/proc/mounts" ||
 		missing "cgroup v2 is not mounted read-write: each lab node needs a cgroup" \
@@ -127,6 +137,7 @@ case $* in
 *) echo "usage: $0 [--fix]" >&2 && exit 2 ;;
 esac
 
+check_version
 check_options
 check_cgroups
 check_user_namespaces
