@@ -74,11 +74,11 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 	far.Up(t, "eth0")
 	firstStays("BFD comes up with another bgpd")
 
-	opens := s.state("frr").Sent[bgp.TypeOpen]
+	before := s.state("frr")
 	f.Configure("bfd\n peer 10.0.95.1 local-address 10.0.95.254 interface eth0\n  shutdown\n")
 	router.Await(t, "BFD is shut down", func() bool { return s.routes.State().BFD["frr"].State != "Up" })
 	time.Sleep(time.Second)
-	if st := s.state("frr"); st.State != bgp.Established || st.Sent[bgp.TypeOpen] != opens {
+	if st := s.state("frr"); !stayedUp(before, st) {
 		t.Errorf("BGP did not outlive BFD that was shut down on purpose: %+v\n%s", st, f.Show("show bfd peers"))
 	}
 }

@@ -70,14 +70,13 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	s.awaitUp(t, "frr")
 
 	o.secrets.remove("shared")
-	opens := s.state("frr").Sent[bgp.TypeOpen]
+	before := s.state("frr")
 	router.Await(t, "the Secret is gone, and BGPSession says so", func() bool {
 		return slices.ContainsFunc(s.routes.State().Sessions, func(st bgp.SessionState) bool {
 			return st.Peer == "frr" && strings.Contains(st.Notice, "does not exist")
 		})
 	})
-	if st := s.state("frr"); st.State != bgp.Established || st.Sent[bgp.TypeOpen] != opens {
-		t.Errorf("the session is %s after %d OPENs, want it to go on as before, after %d",
-			st.State, st.Sent[bgp.TypeOpen], opens)
+	if st := s.state("frr"); !stayedUp(before, st) {
+		t.Errorf("the session is %+v, want it to go on as before: %+v", st, before)
 	}
 }
