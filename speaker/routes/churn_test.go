@@ -103,8 +103,8 @@ func stayedUp(was, is bgp.SessionState) bool {
 	return is.State == bgp.Established && is.Since.Equal(was.Since)
 }
 
-// resetControl changes the key of the peer "control", and waits until its session is back. That shows that stayedUp
-// sees a reset. It also lets the other peers connect, whose keys rarely last for the pause before a first connection.
+// resetControl changes the router ID of the "control" peer, and waits for it to reconnect. That shows that stayedUp
+// detects a reset. The wait also lets the other peers connect: they usually change again within bgp.MinWait.
 func (s *bgpStack) resetControl(t *testing.T) {
 	t.Helper()
 	was := s.state("control")
@@ -254,6 +254,9 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 	t.Logf("events: %v, UPDATEs to FRR: %d, connections of others: %d", counts, updates, other.accepted.Load()-others)
 	if updates < uint64(*churn)/50 {
 		t.Errorf("insufficient coverage: %d events caused only %d UPDATEs", *churn, updates)
+	}
+	if other.accepted.Load() == others {
+		t.Errorf("insufficient coverage: no other peer connected during %d events", *churn)
 	}
 	o.announceMost()
 	s.plan()

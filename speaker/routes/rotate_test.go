@@ -69,8 +69,8 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	f.Configure("router bgp 64600\n neighbor 10.0.94.1 password second\n")
 	s.awaitUp(t, "frr")
 
-	o.secrets.remove("shared")
 	before := s.state("frr")
+	o.secrets.remove("shared")
 	router.Await(t, "the Secret is gone, and BGPSession says so", func() bool {
 		return slices.ContainsFunc(s.routes.State().Sessions, func(st bgp.SessionState) bool {
 			return st.Peer == "frr" && strings.Contains(st.Notice, "does not exist")

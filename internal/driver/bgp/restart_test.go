@@ -195,6 +195,8 @@ protocol bgp node {
 	d.Set(desired(two, one, three))
 	awaitState(t, d, "frr", established)
 	awaitState(t, d, "bird", established)
+	// Message counts would miss a reset, because a session that replaces another one counts from zero.
+	upSince := map[string]time.Time{"frr": stateOf(d, "frr").Since, "bird": stateOf(d, "bird").Since}
 
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -236,8 +238,8 @@ protocol bgp node {
 		return strings.Contains(b.Show("show", "route", "count"), fmt.Sprintf("%d of ", two.Routes.Len())) ||
 			strings.Count(b.Show("show", "route", "protocol", "node"), "unicast") == two.Routes.Len()
 	})
-	for _, peer := range []string{"frr", "bird"} {
-		if s := stateOf(d, peer); s.Sent[bgp.TypeNotification] != 0 || !established(s) {
+	for peer, since := range upSince {
+		if s := stateOf(d, peer); !s.Since.Equal(since) || !established(s) {
 			t.Errorf("session %+v: want it established and never closed", s)
 		}
 	}
@@ -251,7 +253,7 @@ protocol bgp node {
 		return strings.Contains(f.Show("show bgp neighbors 10.0.56.1"), "remote router ID 10.9.9.77")
 	})
 	awaitState(t, d, "frr", established)
-	if s := stateOf(d, "bird"); s.Sent[bgp.TypeOpen] > 2 || !established(s) {
+	if s := stateOf(d, "bird"); !s.Since.Equal(upSince["bird"]) || !established(s) {
 		t.Errorf("the other session was also reset: %+v", s)
 	}
 }
