@@ -239,7 +239,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 		if n%10 == 0 { // what is new gets out
 			time.Sleep(2 * time.Millisecond)
 		}
-		if n%100 > 0 {
+		if n%50 > 0 {
 			continue
 		}
 		s.resetControl(t)
@@ -255,12 +255,12 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 	if updates < uint64(*churn)/50 {
 		t.Errorf("insufficient coverage: %d events caused only %d UPDATEs", *churn, updates)
 	}
-	if other.accepted.Load() == others {
-		t.Errorf("insufficient coverage: no other peer connected during %d events", *churn)
-	}
 	o.announceMost()
 	s.plan()
 	s.checkRouters(t, f, b, before)
+	if n := other.accepted.Load() - others; n < int64(*churn)/200 {
+		t.Errorf("sessions whose keys change all the time were made %d times: the test does not see resets", n)
+	}
 }
 
 // checkRouters: the routers have what is desired, and lost no session.
