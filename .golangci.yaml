@@ -109,7 +109,9 @@ linters:
         # The layers of internal/ctl (see its package comment). Go's ban on import cycles covers the View and cli.
         ctl-support:
           list-mode: lax
-          files: ["${config-path}/internal/ctl/{balance,cluster,helm,poll,render}/**", "!$test"]
+          files: ["${config-path}/internal/ctl/{balance,cluster,helm,input,poll,render}/**", "!$test"]
+          allow:
+            - github.com/heraldlb/herald/internal/ctl/input
           deny:
             - {pkg: github.com/heraldlb/herald/internal/ctl, desc: "supporting packages are below the View"}
         ctl-commands:
@@ -118,6 +120,7 @@ linters:
           allow:
             - github.com/heraldlb/herald/internal/ctl/balance
             - github.com/heraldlb/herald/internal/ctl/cluster
+            - github.com/heraldlb/herald/internal/ctl/input
             - github.com/heraldlb/herald/internal/ctl/manifest
             - github.com/heraldlb/herald/internal/ctl/poll
             - github.com/heraldlb/herald/internal/ctl/render
@@ -144,6 +147,7 @@ linters:
             - github.com/heraldlb/herald/internal/ctl/diff
             - github.com/heraldlb/herald/internal/ctl/explain
             - github.com/heraldlb/herald/internal/ctl/helm
+            - github.com/heraldlb/herald/internal/ctl/input
             - github.com/heraldlb/herald/internal/ctl/poll
             - github.com/heraldlb/herald/internal/ctl/render
             - github.com/heraldlb/herald/internal/ctl/rollout

@@ -16,4 +16,5 @@
 //	manifest                                what kubectl apply would store, for diff
 //	ctl                                     the View
 //	cluster, render, balance, helm, poll    supporting packages
+//	input                                   JSON and YAML files, within limits
 package ctl

@@ -15,8 +15,8 @@ func confirm(cmd *cobra.Command) bool {
 	fmt.Fprint(cmd.OutOrStdout(), "\nContinue? (y/N) ")
 	answer := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-		answer <- line
+		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadSlice('\n') // at most one buffer
+		answer <- string(line)
 	}()
 	select {
 	case line := <-answer:

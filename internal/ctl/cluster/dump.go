@@ -13,15 +13,12 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
-	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl/input"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -65,19 +62,16 @@ func withoutSharingKeys(services []*corev1.Service) (out []*corev1.Service) {
 	return out
 }
 
-// ReadText reads a file to its end, and returns it as UTF-8. Windows tools add a byte order mark, or write UTF-16.
-func ReadText(r io.Reader) ([]byte, error) {
-	return io.ReadAll(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))
-}
-
 // Load reads a dump in JSON or YAML. It returns an error unless the dump is complete, and its layout is Format.
 func Load(r io.Reader) (*State, error) {
-	text, err := ReadText(r)
+	text, err := input.ReadText(r)
 	if err != nil {
 		return nil, fmt.Errorf("read the dump: %w", err)
 	}
-	c, err := decode(text)
-	switch {
+	c := &State{}
+	switch err := input.Unmarshal(text, c); {
+	case errors.Is(err, input.ErrLimit):
+		return nil, fmt.Errorf("read the dump: %w", err)
 	case err != nil && bytes.Contains(text, []byte(formatPrefix)):
 		return nil, fmt.Errorf("the dump is cut off or damaged: %w", err)
 	case err != nil || !strings.HasPrefix(c.Format, formatPrefix):
@@ -92,19 +86,6 @@ func Load(r io.Reader) (*State, error) {
 	}
 	c.restoreDecodeErrors()
 	return c, nil
-}
-
-// decode parses JSON or YAML.
-func decode(text []byte) (*State, error) {
-	c := &State{}
-	if utilyaml.IsJSONBuffer(text) {
-		return c, json.Unmarshal(text, c)
-	}
-	if converted, ok := toJSONInPieces(text); ok && json.Unmarshal(converted, c) == nil {
-		return c, nil
-	}
-	c = &State{}
-	return c, yaml.Unmarshal(text, c)
 }
 
 // hasEmptyItem reports whether a list of objects contains null.

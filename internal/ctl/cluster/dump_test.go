@@ -5,6 +5,7 @@ package cluster_test
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -96,6 +97,7 @@ func TestLoadInvalidDump(t *testing.T) {
 		"ipAddressPools: [{name: default, spec: {addresses: [192.0.2.0/28]}}]": "not a dump",
 		"format: heraldlb.io/dump/v99\ntaken: 2026-03-01T12:00:00Z":            "use the same heraldctl version",
 		start + "nodes:\n- {}\n- {a: [}\n":                                     "damaged: error converting YAML to JSON: yaml: line",
+		start + "a: &a [*a]":                                                   "exceeds heraldctl's limit",
 		start + "nodes:\n-\n":                                                  "damaged: a list has an empty item",
 	} {
 		if _, err := cluster.Load(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
@@ -135,6 +137,14 @@ func TestLoadResavedDump(t *testing.T) {
 			expectLoads(t, dump, c)
 		})
 	}
+}
+
+// A large YAML dump is parsed one object at a time.
+func TestLoadLargeDump(t *testing.T) {
+	t.Parallel()
+	c := smallState(map[string]string{"<<": "a\n- b\nnodes: &c *d", "long": strings.Repeat("x", 1<<20)})
+	c.Services = slices.Repeat(c.Services, 5)
+	expectLoads(t, dumpOf(t, c, "yaml"), c)
 }
 
 // FuzzDump checks that a dump preserves any text that a tenant can put into an object.

@@ -7,19 +7,16 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	yamlv3 "go.yaml.in/yaml/v3"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
-	"sigs.k8s.io/yaml"
 )
 
-// A YAML library needs about 40 times as much memory as the document that it reads or writes. This file therefore
-// passes it one list item at a time.
+// A YAML library needs about 40 times as much memory as the document that it writes. This file therefore passes
+// it one list item at a time.
 
 // writeYAML writes the fields of a State in the order of their declaration.
 func writeYAML(to io.Writer, c *State) error {
@@ -110,58 +107,4 @@ type doubleQuoted string
 // MarshalYAML implements yaml.Marshaler.
 func (s doubleQuoted) MarshalYAML() (any, error) {
 	return &yamlv3.Node{Kind: yamlv3.ScalarNode, Style: yamlv3.DoubleQuotedStyle, Value: string(s)}, nil
-}
-
-// listStart matches a top-level field whose value is a block sequence, up to the first dash. Its groups are the first
-// line, the field's name, and the indented dash.
-var listStart = regexp.MustCompile(`^((\w+): *\r?\n)( *-)\s`)
-
-// toJSONInPieces converts a YAML mapping to JSON. It reports false if a piece cannot be parsed alone, because it is
-// malformed or refers to an anchor, for example.
-func toJSONInPieces(text []byte) (converted []byte, ok bool) {
-	startsField := func(line []byte) bool { return !strings.ContainsRune(" \t\r\n#-", rune(line[0])) }
-	fields := map[string]json.RawMessage{}
-	for _, field := range splitBefore(text, startsField) {
-		start := listStart.FindSubmatch(field)
-		if start == nil {
-			var other map[string]json.RawMessage
-			if yaml.Unmarshal(field, &other) != nil {
-				return nil, false
-			}
-			maps.Copy(fields, other)
-			continue
-		}
-		firstLine, name, dash := start[1], start[2], start[3]
-		if fields[string(name)], ok = listToJSON(field[len(firstLine):], dash); !ok {
-			return nil, false
-		}
-	}
-	converted, err := json.Marshal(fields)
-	return converted, err == nil
-}
-
-// listToJSON converts a block sequence whose items begin with the indented dash.
-func listToJSON(text, dash []byte) (converted []byte, ok bool) {
-	var items [][]byte
-	for _, item := range splitBefore(text, func(line []byte) bool { return bytes.HasPrefix(line, dash) }) {
-		list, err := yaml.YAMLToJSON(item)
-		if err != nil || list[0] != '[' {
-			return nil, false
-		}
-		items = append(items, list[1:len(list)-1])
-	}
-	return slices.Concat([]byte("["), bytes.Join(items, []byte(",")), []byte("]")), true
-}
-
-// splitBefore splits a text before each line that starts a piece.
-func splitBefore(text []byte, starts func(line []byte) bool) (pieces [][]byte) {
-	start, end := 0, 0
-	for line := range bytes.Lines(text) {
-		if end > start && starts(line) {
-			pieces = append(pieces, text[start:end])
-			start = end
-		}
-		end += len(line)
-	}
-	return append(pieces, text[start:])
 }

@@ -6,7 +6,6 @@
 package manifest
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -17,11 +16,9 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 
-	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/input"
 )
 
 // ReadPath returns the objects in a file or, as kubectl does, in the JSON and YAML files of a directory.
@@ -61,25 +58,21 @@ func readFile(path string) ([]*unstructured.Unstructured, error) {
 // Read returns the objects in a stream of JSON or YAML documents. A List is replaced by its items. The name of the
 // stream is for errors.
 func Read(r io.Reader, name string) (objects []*unstructured.Unstructured, err error) {
-	text, err := cluster.ReadText(r)
+	text, err := input.ReadText(r)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
-	const lookahead = 4096
-	decoder := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), lookahead)
-	for number := 1; ; number++ {
-		var document runtime.RawExtension
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			return objects, nil
-		}
-		if err == nil && len(document.Raw) > 0 {
-			objects, err = appendDocument(objects, document.Raw)
+	number := 0
+	for document, err := range input.Documents(text) {
+		number++
+		if err == nil && !input.IsEmpty(document) {
+			objects, err = appendDocument(objects, document)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s, document %d: %w", name, number, err)
 		}
 	}
+	return objects, nil
 }
 
 func appendDocument(objects []*unstructured.Unstructured, encoded []byte) ([]*unstructured.Unstructured, error) {

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/internal/ctl/input"
 )
 
 // crd is a CustomResourceDefinition. It is unstructured so that a backup keeps fields that heraldctl does not know.
@@ -125,9 +127,14 @@ func writeBackup(path string, saved backup, verify func(path string) error) erro
 
 // readBackup returns the CRDs in a rollback file, pools first. It fails unless they can restore this cluster.
 func readBackup(f Found, path string) ([]*crd, error) {
-	data, err := os.ReadFile(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
+	}
+	defer file.Close()
+	data, err := input.ReadText(file)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	crds, err := parseBackup(data)
 	if err != nil {
@@ -141,7 +148,7 @@ func readBackup(f Found, path string) ([]*crd, error) {
 
 func parseBackup(data []byte) ([]*crd, error) {
 	var saved backup
-	if err := yaml.Unmarshal(data, &saved); err != nil {
+	if err := input.Unmarshal(data, &saved); err != nil {
 		return nil, err
 	}
 	isInvalid := func(d *crd) bool { return d == nil || d.GroupVersionKind() != kindCRD.gvk() }
