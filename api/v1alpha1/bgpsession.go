@@ -76,10 +76,15 @@ type BGPSessionStatus struct {
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 
-	// holdTime is the hold time in use: the lower of the BGPPeer's holdTime and the router's. 0s means that the hold
+	// holdTime is the hold time in use: the lower of the node's proposal and the router's. 0s means that the hold
 	// timer is disabled. It is set only while the session is established.
 	// +optional
 	HoldTime *metav1.Duration `json:"holdTime,omitempty"`
+
+	// rejectedHoldTime is the default hold time if the router has rejected it, so that the node has proposed a longer
+	// one. It is set only while the session is established.
+	// +optional
+	RejectedHoldTime *metav1.Duration `json:"rejectedHoldTime,omitempty"`
 
 	// lastError describes the current problem with the session or, if there is none, why the session last closed or
 	// failed to connect.

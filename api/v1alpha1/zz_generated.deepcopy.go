@@ -81,6 +81,11 @@ func (in *BGPSessionStatus) DeepCopyInto(out *BGPSessionStatus) {
 		*out = new(v1.Duration)
 		**out = **in
 	}
+	if in.RejectedHoldTime != nil {
+		in, out := &in.RejectedHoldTime, &out.RejectedHoldTime
+		*out = new(v1.Duration)
+		**out = **in
+	}
 	if in.UnsentFamilies != nil {
 		in, out := &in.UnsentFamilies, &out.UnsentFamilies
 		*out = make([]string, len(*in))

@@ -20,6 +20,7 @@ spec:
   peerAddress: 10.0.8.2
   ebgpMultiHop: true
   bfdProfile: fast
+  enableGracefulRestart: true # off by default with BFD
 ---
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement

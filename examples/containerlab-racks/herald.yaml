@@ -20,6 +20,7 @@ spec:
   defaultGateways:
     within: [10.1.0.0/16, 10.2.0.0/16] # not the gateway of Docker
   bfdProfile: fast
+  enableGracefulRestart: true # off by default with BFD
 ---
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement

@@ -19,6 +19,7 @@ spec:
   peerASN: 64601
   peerAddress: 10.0.1.1
   bfdProfile: fast
+  enableGracefulRestart: true # off by default with BFD
 ---
 apiVersion: metallb.io/v1beta2
 kind: BGPPeer
@@ -28,6 +29,7 @@ spec:
   peerASN: 64602
   peerAddress: 10.0.2.1
   bfdProfile: fast
+  enableGracefulRestart: true # off by default with BFD
 ---
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement

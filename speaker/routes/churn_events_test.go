@@ -92,6 +92,7 @@ func churnPeer(name, address string, port uint16) *v1beta2.BGPPeer {
 			PeerAddress: address,
 			PeerPort:    port,
 			RouterID:    "10.9.9.9",
+			HoldTime:    &metav1.Duration{Duration: 90 * time.Second}, // so that livePeer can edit the timers
 		},
 	}
 }

@@ -68,6 +68,8 @@ func Events() []Event {
 
 		{Name: "switch-pause", run: switchPause},
 		{Name: "node-pause", run: nodePause},
+		{Name: "node-pause-4s", run: longNodePause},
+		{Name: "router-stall", run: routerStall},
 		{Name: "backups-isolated", run: backupsIsolated},
 		{Name: "bystander-cable", run: bystanderCable},
 		{Name: "gateway-down", run: gatewayDown},

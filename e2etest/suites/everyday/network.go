@@ -34,6 +34,20 @@ func nodePause(t *trial) {
 	t.pause(t.bystander(), pauseTime)
 }
 
+// longNodePause: the same node pauses for nearly half of the BGP hold time. New connections to its Pods can time out with
+// any load balancer, so only established ones count.
+func longNodePause(t *trial) {
+	t.watch()
+	t.hold(requestEvery, allVIPs()...)
+	t.pause(t.bystander(), 4*time.Second)
+}
+
+// routerStall: the router's BGP daemon gets no CPU time for longer than the hold time. Its kernel keeps forwarding.
+func routerStall(t *trial) {
+	t.serve()
+	t.stall(router, "bgpd", 15*time.Second)
+}
+
 // ownerPause: the owner pauses for less than the dead interval.
 func ownerPause(d time.Duration) func(*trial) {
 	return func(t *trial) {
@@ -82,9 +96,9 @@ func bystanderCable(t *trial) {
 }
 
 // ownerCable: the owner loses its cable, and gets it back. That is a real fault for its clients, so none connects.
-// The other nodes must not send so many ARP packets that the switch disables their ports.
+// The other nodes must keep their paths, and not send so many ARP packets that the switch disables their ports.
 func ownerCable(t *trial) {
-	t.watch()
+	t.watch(t.owner())
 	t.interrupt(lab.Cut, t.owner(), reactionTime)
 }
 

@@ -57,8 +57,9 @@ func (t *trial) serveOnly(vips ...vip) {
 }
 
 // watch starts the observers that send nothing: of the router's paths, the Services' IPs, and the nodes' ARP packets.
-func (t *trial) watch() {
-	t.watchPaths()
+// The failing nodes may lose their paths.
+func (t *trial) watch(failing ...string) {
+	t.watchPaths(failing...)
 	t.watchIPs()
 	t.watchARP()
 }
@@ -244,13 +245,17 @@ func (t *trial) paths() (paths []path, err error) {
 	return paths, err
 }
 
-// watchPaths counts the router's current paths that disappear.
-func (t *trial) watchPaths() {
+// watchPaths counts the router's current paths that disappear, except those through the nodes that are about to fail.
+func (t *trial) watchPaths(failing ...string) {
 	var kept []path
 	t.step(func() (err error) {
 		kept, err = t.paths()
 		return err
 	})
+	for _, node := range failing {
+		status, _ := t.cluster.Topology.Node(node)
+		kept = slices.DeleteFunc(kept, func(p path) bool { return p.nextHop == status.IPs[0].String() })
+	}
 	t.repeat(pollEvery/4, func() error {
 		current, err := t.paths()
 		before := len(kept)

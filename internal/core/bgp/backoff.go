@@ -50,6 +50,9 @@ const (
 	Unreachable Outcome = iota
 	// Refused means that there was a TCP connection, but the session was not established.
 	Refused
+	// HoldRejected means that the router rejected Timers.PreferredHold. The next attempt proposes Timers.Hold, so there
+	// is no reason to wait.
+	HoldRejected
 	// Lost means that the session was established, and has ended.
 	Lost
 	// InUse means that no attempt was made, because the node already has a session with the router. Herald connects as
@@ -95,6 +98,9 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 			b.failures = 0
 			return MinWait
 		}
+	case o == HoldRejected:
+		b.failures = 0
+		return MinWait
 	case o == Unreachable && b.Connect > 0:
 		return max(jitter(b.Connect, random)-took, MinWait)
 	case o == Unreachable && b.wasUp:

@@ -152,6 +152,10 @@ func (p Password) MarshalText() ([]byte, error) { return []byte(p.String()), nil
 type Timers struct {
 	Hold      time.Duration // the hold time to propose; 0 disables the hold timer
 	Keepalive time.Duration // the keepalive interval; a third of the negotiated hold time if that is less, or if 0
+	// PreferredHold, if not 0, is a shorter hold time that is proposed instead of Hold until the router rejects it. Its
+	// purpose is to let the router notice a dead node. The node still waits for Hold before it gives up on a silent
+	// router, because a router whose BGP daemon is slow keeps forwarding. See also Machine.AckTimeout.
+	PreferredHold time.Duration
 	// Connect is the time between two attempts to connect to an unreachable router, and the longest wait after any
 	// other failure. If it is 0, Backoff chooses.
 	Connect time.Duration
@@ -239,6 +243,8 @@ type SessionState struct {
 	Prefixes int
 	// HoldTime is the negotiated hold time, or 0 if the hold timer is disabled. It is valid only in Established.
 	HoldTime time.Duration
+	// RejectedHoldTime is Machine.RejectedHoldTime. It is valid only in Established.
+	RejectedHoldTime time.Duration
 	// RestartTime is Machine.RestartTime.
 	RestartTime time.Duration
 	// Closed is the number of connections that have ended before Established, since the session was last up.

@@ -21,6 +21,10 @@ const (
 	minHold = 3 * time.Second
 	// minKeepalive is the shortest time between two KEEPALIVEs (RFC 4271, section 4.4).
 	minKeepalive = time.Second
+	// preferredHoldKeepalive is the keepalive interval with Timers.PreferredHold. TCP retransmits a lost KEEPALIVE
+	// after about 3.4 and 6.6 seconds. With a hold time of 9 seconds and the usual third of that, the second attempt
+	// would be too late, so a network outage of 4 seconds could end the session.
+	preferredHoldKeepalive = 1500 * time.Millisecond
 )
 
 // Config is the desired session and the addresses of the connection that a Machine runs on.
@@ -37,6 +41,19 @@ type Config struct {
 	// Booted means that this is the first process since the node booted. The kernel keeps forwarding while a speaker
 	// restarts, but not while the node does.
 	Booted bool
+	// HoldRejected means that an earlier connection ended with End.HoldRejected.
+	HoldRejected bool
+}
+
+// proposesPreferredHold reports whether an OPEN would propose Timers.PreferredHold.
+func (c *Config) proposesPreferredHold() bool { return c.Timers.PreferredHold > 0 && !c.HoldRejected }
+
+// proposedHold returns the hold time for an OPEN.
+func (c *Config) proposedHold() time.Duration {
+	if c.proposesPreferredHold() {
+		return c.Timers.PreferredHold
+	}
+	return c.Timers.Hold
 }
 
 // Machine is the state machine of one connection with a router (RFC 4271, section 8). It starts by sending OPEN. After
@@ -70,6 +87,8 @@ type End struct {
 	Persistent bool
 	// Uncertain means that the cause in Text is only a guess, so an earlier Persistent cause is shown instead.
 	Uncertain bool
+	// HoldRejected means that the router rejected Timers.PreferredHold. Set Config.HoldRejected for later connections.
+	HoldRejected bool
 }
 
 // Error implements error, so that an End can be the cause of a cancelled context.
@@ -100,7 +119,7 @@ func (m *Machine) sendOpen() {
 	cfg := &m.cfg
 	open := Open{
 		AS:                 cfg.Key.LocalAS,
-		Hold:               cfg.Timers.Hold,
+		Hold:               cfg.proposedHold(),
 		RouterID:           cfg.Key.RouterID,
 		V4:                 cfg.Key.V4,
 		V6:                 cfg.Key.V6,
@@ -128,6 +147,32 @@ func (m *Machine) FourByteAS() bool { return m.peer.FourByteAS }
 // HoldTime returns the negotiated hold time, which is 0 if the hold timer is disabled. It is valid after the router's
 // OPEN.
 func (m *Machine) HoldTime() time.Duration { return m.hold }
+
+// RejectedHoldTime returns Timers.PreferredHold if the router has rejected it, and 0 otherwise.
+func (m *Machine) RejectedHoldTime() time.Duration {
+	if !m.cfg.HoldRejected {
+		return 0
+	}
+	return m.cfg.Timers.PreferredHold
+}
+
+// AckTimeout returns how long the router's TCP may fail to acknowledge before the caller must close the connection, or
+// 0 if the hold timer is enough. It tells a router that is unreachable from one that is merely slow, for which the hold
+// timer of a session with Timers.PreferredHold waits longer than was negotiated.
+func (m *Machine) AckTimeout() time.Duration {
+	if m.state != Established || m.silenceLimit() == m.hold {
+		return 0
+	}
+	return m.hold
+}
+
+// silenceLimit returns how long the router of an established session may send nothing. 0 means forever.
+func (m *Machine) silenceLimit() time.Duration {
+	if m.hold > 0 && m.cfg.Timers.PreferredHold > 0 {
+		return m.cfg.Timers.Hold
+	}
+	return m.hold
+}
 
 // Prefixes returns the number of prefixes that are advertised to the router.
 func (m *Machine) Prefixes() int { return m.table.count() }
@@ -182,7 +227,7 @@ func (m *Machine) SetTimers(t Timers) {
 // closeIfHoldChanged ends the connection if a new one would negotiate a different hold time, because only an OPEN can
 // tell the router. With graceful restart it sends no NOTIFICATION, so the router keeps the routes meanwhile (RFC 4724).
 func (m *Machine) closeIfHoldChanged() {
-	desired := negotiateHold(m.cfg.Timers.Hold, m.peer.Hold)
+	desired := negotiateHold(m.cfg.proposedHold(), m.peer.Hold)
 	if desired == m.hold {
 		return
 	}
@@ -221,8 +266,7 @@ func (m *Machine) Receive(msg Message, now time.Time) {
 	}
 	switch t := msg.Type(); {
 	case t == TypeNotification:
-		m.state = Idle
-		m.end = endOf(msg.(Notification), m.cfg.Key.LocalAS)
+		m.receiveNotification(msg.(Notification))
 	case t == TypeOpen && m.state == OpenSent:
 		m.receiveOpen(msg.(Open), now)
 	case t == TypeKeepalive && m.state == OpenConfirm:
@@ -242,11 +286,23 @@ func (m *Machine) Receive(msg Message, now time.Time) {
 	}
 }
 
+// receiveNotification ends the connection.
+func (m *Machine) receiveNotification(n Notification) {
+	m.state = Idle
+	if n.Code == codeOpen && n.Subcode == subHoldTime && m.cfg.proposesPreferredHold() {
+		text := fmt.Sprintf("router rejected the default hold time of %s, so Herald proposes %s instead",
+			m.cfg.Timers.PreferredHold, m.cfg.Timers.Hold)
+		m.end = &End{Text: text, HoldRejected: true}
+		return
+	}
+	m.end = endOf(n, m.cfg.Key.LocalAS)
+}
+
 // Tick handles the timers that have expired. Call it at the time of Next; further calls do no harm.
 func (m *Machine) Tick(now time.Time) {
 	expired := func(at time.Time) bool { return m.end == nil && !at.IsZero() && !now.Before(at) }
 	if expired(m.HoldDeadline()) {
-		text := fmt.Sprintf("hold timer expired: nothing received from the router for %s", m.hold)
+		text := fmt.Sprintf("hold timer expired: nothing received from the router for %s", m.silenceLimit())
 		if m.state != Established {
 			text = fmt.Sprintf("router accepted the connection but sent nothing for %s (state %s)",
 				openWait, m.state)
@@ -278,7 +334,7 @@ func (m *Machine) HoldDeadline() time.Time {
 	case m.hold == 0:
 		return time.Time{}
 	}
-	return m.receivedAt.Add(m.hold)
+	return m.receivedAt.Add(m.silenceLimit())
 }
 
 // keepaliveDeadline returns when the next KEEPALIVE is due, or the zero time. The interval is the configured one, but
@@ -293,6 +349,9 @@ func (m *Machine) keepaliveDeadline() time.Time {
 	interval := m.hold / 3
 	if configured := m.cfg.Timers.Keepalive; configured > 0 {
 		interval = min(interval, configured)
+	}
+	if m.cfg.proposesPreferredHold() {
+		interval = min(interval, preferredHoldKeepalive)
 	}
 	return m.keepaliveSentAt.Add(interval)
 }

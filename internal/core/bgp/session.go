@@ -16,9 +16,14 @@ import (
 // session returns the desired session with a peer, without routes.
 func (p *Planner) session(peer *model.Peer) Session {
 	out := Session{
-		Peer:     peer.Name,
-		Key:      p.key(peer),
-		Timers:   Timers{Hold: peer.HoldTime, Keepalive: peer.KeepaliveTime, Connect: peer.ConnectTime},
+		Peer: peer.Name,
+		Key:  p.key(peer),
+		Timers: Timers{
+			Hold:          peer.HoldTime,
+			PreferredHold: peer.PreferredHoldTime,
+			Keepalive:     peer.KeepaliveTime,
+			Connect:       peer.ConnectTime,
+		},
 		MultiHop: peer.EBGPMultiHop,
 		Problem:  peer.Problem,
 		Notice:   peer.Notice,

@@ -33,6 +33,8 @@ type Session struct {
 	Desired  int `json:"desired"`
 	// HoldTime is the negotiated hold time of an established session, such as 1m30s.
 	HoldTime string `json:"holdTime,omitempty"`
+	// RejectedHoldTime is the default hold time, if the router has rejected it.
+	RejectedHoldTime string `json:"rejectedHoldTime,omitempty"`
 	// BFD is the state of RFC 5880, section 4.1. It is empty without BFD.
 	BFD string `json:"bfd,omitempty"`
 	// Problem says why the session does not work now.
@@ -149,6 +151,9 @@ func reportedSession(obj *v1alpha1.BGPSession) Session {
 	}
 	if obj.Status.HoldTime != nil {
 		s.HoldTime = obj.Status.HoldTime.Duration.String()
+	}
+	if obj.Status.RejectedHoldTime != nil {
+		s.RejectedHoldTime = obj.Status.RejectedHoldTime.Duration.String()
 	}
 	if obj.Status.Since != nil {
 		s.Since = render.Timestamp(obj.Status.Since.Time)

@@ -60,6 +60,8 @@ type Explanation struct {
 	Paths []Path `json:"paths"`
 	// Restarting lists the nodes whose routes routers keep during a graceful restart, whatever the filter.
 	Restarting []model.NodeName `json:"restarting,omitempty"`
+	// HoldTimes has a sentence for each router on the Paths that has rejected the default hold time.
+	HoldTimes []string `json:"holdTimes,omitempty"`
 	// Connections is about all nodes, whatever the filter. It is nil if no node advertises the Service.
 	Connections *Connections `json:"connections,omitempty"`
 }
@@ -82,6 +84,7 @@ func Explain(v *ctl.View, f Filter) (*Explanation, error) {
 			e.Connections = describeConnections(v, p)
 		}
 	}
+	e.HoldTimes = describeRejectedHoldTimes(v, e.Paths)
 	return e, nil
 }
 

@@ -33,6 +33,7 @@ func PrintExplanation(w io.Writer, e *Explanation, format render.Format) error {
 		restarts = append(restarts, DescribeRestart(node)+".")
 	}
 	text := render.Section("Graceful restart", restarts)
+	text += render.Section("Hold time", e.HoldTimes)
 	text += render.Section("What to do", fixes)
 	if slices.ContainsFunc(e.Paths, func(p Path) bool { return p.Announced }) {
 		text += render.Section("Routers", []string{ctl.RouterPolicyHint})

@@ -107,7 +107,7 @@ func TestChecks(t *testing.T) {
 		{"warning: not Ready: a", inventoryOf(t, "node", "{metadata: {name: a}, status: {conditions: [{type: Ready, status: Unknown}]}}").checkNodes(false)},
 		{"failed: label", excluded.checkNodes(false)},
 		{"ok: 1 of 1", excluded.checkNodes(true)},
-		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}, spec: {holdTime: 9s}}").checkRestart()},
+		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}, spec: {bfdProfile: fast}}").checkRestart()},
 		{"warning: BGPPeer", inventoryOf(t, "peer", "{spec: {enableGracefulRestart: false}}").checkRestart()},
 		{"ok: no BGPPeer", inventoryOf(t, "peer", "{metadata: {name: tor}}").checkRestart()},
 		{"ok: no BGPPeer", inventoryOf(t, "peer", "{spec: {enableGracefulRestart: true}}").checkRestart()},

@@ -42,6 +42,8 @@ type Found struct {
 	IgnoreExcludeLB bool
 	// UnsetLocalPref names the BGPAdvertisements whose LOCAL_PREF changes, because Herald has a different default.
 	UnsetLocalPref []string
+	// UnsetHoldTime names the BGPPeers whose hold time changes, for the same reason.
+	UnsetHoldTime []string
 	// FRR is the DaemonSet of frr-k8s.
 	FRR Workload
 	// MetalLBFRR names the FRRConfigurations that MetalLB has made, and OtherFRR all others.
@@ -185,6 +187,9 @@ func find(ctx context.Context, c Cluster) (Found, error) {
 	// Reading BGPPeers can require MetalLB's conversion webhook, and a rollback must work while that is down.
 	if err := f.findUnsetLocalPref(ctx, api); err != nil {
 		c.Warn("cannot check whether the BGP local preference changes: " + err.Error())
+	}
+	if err := f.findUnsetHoldTime(ctx, api); err != nil {
+		c.Warn("cannot check whether the BGP hold time changes: " + err.Error())
 	}
 	if f.HeraldRelease, err = c.helmClient(f.Namespace).Latest(ctx); err != nil {
 		return f, err
@@ -454,6 +459,10 @@ func (f Found) String() string {
 	if len(f.UnsetLocalPref) > 0 {
 		fmt.Fprintf(&b, "\nThe default local preference for iBGP peers changes from 0 to 100. "+
 			"To keep it, set spec.localPref to 0 in these BGPAdvertisements: %s.", strings.Join(f.UnsetLocalPref, ", "))
+	}
+	if len(f.UnsetHoldTime) > 0 {
+		fmt.Fprintf(&b, "\nThe default BGP hold time changes to 9s, so routers drop a dead or paused node sooner. "+
+			"To avoid that, set spec.holdTime to 90s in these BGPPeers: %s.", strings.Join(f.UnsetHoldTime, ", "))
 	}
 	if f.Herald.exists() {
 		b.WriteString("\nHerald is installed.")

@@ -8,14 +8,17 @@ import (
 	"testing"
 )
 
-func TestUnsetLocalPref(t *testing.T) {
-	t.Parallel()
-	const cluster = `
+// metalLBInMode is a MetalLB without configuration. Its format verb stands for the BGP mode.
+const metalLBInMode = `
 - {kind: ClusterRoleBinding, metadata: {name: "metallb-system:speaker"}, subjects: [{namespace: lb}]}
 - {kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}}
 - {kind: Deployment, metadata: {name: controller, namespace: lb, labels: {app: metallb, component: controller}}}
 - {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}},
-   spec: {template: {spec: {containers: [{name: speaker, env: [{name: METALLB_BGP_TYPE, value: %s}]}]}}}}
+   spec: {template: {spec: {containers: [{name: speaker, env: [{name: METALLB_BGP_TYPE, value: %s}]}]}}}}`
+
+func TestUnsetLocalPref(t *testing.T) {
+	t.Parallel()
+	const cluster = metalLBInMode + `
 - {kind: BGPPeer, metadata: {name: internal, namespace: lb}, spec: {myASN: 64512, peerASN: 64512}}
 - {kind: BGPPeer, metadata: {name: external, namespace: lb}, spec: {myASN: 64512, peerASN: 64600}}
 - {kind: BGPAdvertisement, metadata: {name: backup, namespace: lb}, spec: {%s}}`

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,14 +22,16 @@ import (
 // SendHoldTime, and requires it to be longer than the hold time.
 const minSendHoldTime = 10 * time.Second
 
-// peering runs the BGP state machine on one TCP connection. Only the goroutine of run uses the state machine. Reading
-// has a goroutine of its own.
+// peering runs the BGP state machine on one TCP connection. Only the goroutine of run uses the state machine. read and
+// watchAcks have goroutines of their own.
 type peering struct {
 	session *session
 	conn    *conn
 	machine *bgp.Machine
 	// outdated is bgp.Session.Outdated for the routes that the machine has.
 	outdated bool
+	// ackTimeout passes bgp.Machine.AckTimeout to watchAcks.
+	ackTimeout atomic.Int64
 
 	incoming chan bgp.Message // from read, which closes it when it ends
 	readErr  error            // why read has ended; set before incoming is closed
@@ -39,11 +43,12 @@ func newPeering(s *session, conn *conn) *peering {
 	// (RFC 9072), so DelayOpen lets it send its OPEN first, and the reply uses the same format.
 	refusedBefore := s.snapshot().Closed > 0
 	m := bgp.NewMachine(bgp.Config{
-		Session:   desired,
-		Local:     conn.localFor(&desired),
-		DelayOpen: refusedBefore,
-		WasUp:     s.wasUp,
-		Booted:    s.booted,
+		Session:      desired,
+		Local:        conn.localFor(&desired),
+		DelayOpen:    refusedBefore,
+		WasUp:        s.wasUp,
+		Booted:       s.booted,
+		HoldRejected: s.holdRejected,
 	}, time.Now())
 	m.Set(desired.Routes)
 	return &peering{session: s, conn: conn, machine: m, outdated: desired.Outdated, incoming: make(chan bgp.Message, 4)}
@@ -52,8 +57,13 @@ func newPeering(s *session, conn *conn) *peering {
 // run speaks BGP until the connection or ctx ends, and closes the connection. The cause of ctx is a bgp.End. The text
 // of the result is empty if the session was stopped.
 func (p *peering) run(ctx context.Context) bgp.End {
+	ctx, disconnect := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { disconnect(p.watchAcks(ctx)) })
 	go p.read()
 	end := p.loop(ctx)
+	disconnect(nil)
+	watching.Wait()
 	_ = p.conn.close()
 	for range p.incoming { // until read has ended
 	}
@@ -119,6 +129,7 @@ func (p *peering) send(ctx context.Context) *bgp.End {
 		return p.sendNotification(ctx, ready.End)
 	}
 	p.report()
+	p.ackTimeout.Store(int64(p.machine.AckTimeout()))
 	buf, err := p.encode(ready.Send)
 	if err != nil {
 		return internalError(err)
@@ -210,6 +221,7 @@ func (p *peering) report() {
 		st.State = p.machine.State()
 		st.Prefixes = p.machine.Prefixes()
 		st.HoldTime = p.machine.HoldTime()
+		st.RejectedHoldTime = p.machine.RejectedHoldTime()
 		st.Notice = p.machine.Notice()
 		st.Unsent = p.machine.Unsent()
 		st.RestartTime = p.machine.RestartTime()

@@ -34,6 +34,7 @@ type session struct {
 
 	// Only the goroutine of run uses these.
 	wasUp           bool      // it was established before, so its OPEN must not claim a graceful restart
+	holdRejected    bool      // see bgp.Config.HoldRejected
 	lastErrorAt     time.Time // when state.LastError was set
 	persistentCause string    // the last misconfiguration that the router reported since the session was up
 	absence         bgp.Absence
@@ -256,6 +257,11 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 		s.wasUp = true
 		s.failed(bgp.Active, end)
 		return bgp.Lost, time.Since(last.Since)
+	}
+	if end.HoldRejected {
+		s.holdRejected = true
+		s.failed(bgp.Active, end)
+		return bgp.HoldRejected, time.Since(start)
 	}
 	s.updateState(func(st *bgp.SessionState) { st.Closed++ })
 	s.failed(bgp.Active, end)

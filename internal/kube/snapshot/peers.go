@@ -25,6 +25,8 @@ const (
 	defaultMinimumTTL        = 254
 	defaultHoldTime          = 90 * time.Second
 	defaultBGPPort           = 179
+	// preferredHoldTime is proposed first if a BGPPeer sets neither holdTime nor keepaliveTime.
+	preferredHoldTime = 9 * time.Second
 	// defaultRestartTime applies if enableGracefulRestart is unset. An L2 VIP outlives its speaker for just as long.
 	defaultRestartTime = 30 * time.Second
 )
@@ -134,6 +136,9 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 		VRF:             spec.VRF,
 		DualStack:       spec.DualStackAddressFamily,
 	}
+	if spec.HoldTime == nil && spec.KeepaliveTime == nil {
+		p.PreferredHoldTime = preferredHoldTime
+	}
 	if p.GracefulRestart && spec.EnableGracefulRestart == nil {
 		p.RestartTime = cmp.Or(p.RestartTime, defaultRestartTime)
 	}
@@ -154,11 +159,10 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 }
 
 // UsesGracefulRestart reports whether the sessions of a BGPPeer ask for graceful restart. By default they do, unless
-// the peer is tuned to detect dead nodes quickly: some routers keep a dead node's routes for the restart time.
+// the peer has BFD: some routers start a graceful restart when BFD fails (RFC 5882, section 4.3), and would keep a dead
+// node's routes for the restart time.
 func UsesGracefulRestart(spec *v1beta1.BGPPeerSpec) bool {
-	holdTime := durationOr(spec.HoldTime, defaultHoldTime)
-	shortHoldTime := holdTime > 0 && holdTime < defaultHoldTime // 0 disables the hold timer
-	return ptr.Deref(spec.EnableGracefulRestart, spec.BFDProfile == "" && !shortHoldTime)
+	return ptr.Deref(spec.EnableGracefulRestart, spec.BFDProfile == "")
 }
 
 // checkPeerAddresses checks that a peer names a router, and that its source address has the router's IP family. An

@@ -23,7 +23,7 @@ func TestPeer(t *testing.T) {
 	base := model.Peer{
 		Name: "x", Created: peer(t, "x", "{}").CreationTimestamp.Time, MyASN: 64512, PeerASN: 64513,
 		Address: netip.MustParseAddr("192.0.2.1"),
-		Port:    179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
+		Port:    179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second, PreferredHoldTime: 9 * time.Second,
 		GracefulRestart: true, RestartTime: 30 * time.Second,
 	}
 	const least = `myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1`
@@ -57,12 +57,19 @@ func TestPeer(t *testing.T) {
 		{name: "no keepalives", spec: least + `, holdTime: 0s`, want: func(p *model.Peer) {
 			p.HoldTime = 0
 			p.KeepaliveTime = 0
+			p.PreferredHoldTime = 0
 		}},
 		{name: "keepalive follows hold", spec: least + `, holdTime: 9s`, want: func(p *model.Peer) {
 			p.HoldTime = 9 * time.Second
 			p.KeepaliveTime = 3 * time.Second
-			p.GracefulRestart = false
-			p.RestartTime = 0
+			p.PreferredHoldTime = 0
+		}},
+		{name: "a hold time of 90s", spec: least + `, holdTime: 90s`, want: func(p *model.Peer) {
+			p.PreferredHoldTime = 0
+		}},
+		{name: "only a keepalive time", spec: least + `, keepaliveTime: 20s`, want: func(p *model.Peer) {
+			p.KeepaliveTime = 20 * time.Second
+			p.PreferredHoldTime = 0
 		}},
 		{name: "password", spec: least + `, password: secret`, want: func(p *model.Peer) { p.Password = "secret" }},
 		{name: "no address", spec: `myASN: 1, peerASN: 2`,
@@ -202,7 +209,7 @@ func TestPeerGracefulRestart(t *testing.T) {
 		"gracefulRestartTime: 45s":     45 * time.Second,
 		"holdTime: 90s":                30 * time.Second,
 		"holdTime: 0s":                 30 * time.Second,
-		"holdTime: 89s":                off,
+		"holdTime: 9s":                 30 * time.Second,
 		"bfdProfile: fast":             off,
 		"enableGracefulRestart: false": off,
 		"enableGracefulRestart: true":  2 * time.Minute,

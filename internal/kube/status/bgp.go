@@ -167,6 +167,9 @@ func (s Speaker) bgpSession(state *bgp.SessionState, bfd BFD) *v1alpha1.BGPSessi
 	if state.State == bgp.Established {
 		out.Status.HoldTime = &metav1.Duration{Duration: state.HoldTime}
 	}
+	if state.State == bgp.Established && state.RejectedHoldTime > 0 {
+		out.Status.RejectedHoldTime = &metav1.Duration{Duration: state.RejectedHoldTime}
+	}
 	if state.RestartTime > 0 {
 		out.Status.GracefulRestartTime = &metav1.Duration{Duration: state.RestartTime}
 	}

@@ -315,3 +315,20 @@ func TestGatewayReports(t *testing.T) {
 		}
 	}
 }
+
+func TestBGPSessionReportsRejectedHoldTime(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		session bgp.SessionState
+		want    *metav1.Duration
+	}{
+		{bgp.SessionState{State: bgp.Established, RejectedHoldTime: time.Second}, &metav1.Duration{Duration: time.Second}},
+		{bgp.SessionState{State: bgp.Established}, nil},
+		{bgp.SessionState{State: bgp.Active, RejectedHoldTime: time.Second}, nil},
+	} {
+		got := bgpSpeaker().bgpSession(&tt.session, BFD{}).Status.RejectedHoldTime
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("%+v (-want +got):\n%s", tt.session, diff)
+		}
+	}
+}

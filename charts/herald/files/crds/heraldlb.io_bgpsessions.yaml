@@ -95,7 +95,7 @@ spec:
                 type: string
               holdTime:
                 description: |-
-                  holdTime is the hold time in use: the lower of the BGPPeer's holdTime and the router's. 0s means that the hold
+                  holdTime is the hold time in use: the lower of the node's proposal and the router's. 0s means that the hold
                   timer is disabled. It is set only while the session is established.
                 type: string
               inUse:
@@ -125,6 +125,11 @@ spec:
                   speaker.bgpStatusLimit chart value, it is updated only when it changes by more than 10%.
                 format: int32
                 type: integer
+              rejectedHoldTime:
+                description: |-
+                  rejectedHoldTime is the default hold time if the router has rejected it, so that the node has proposed a longer
+                  one. It is set only while the session is established.
+                type: string
               since:
                 description: since is the time at which the session last came up or
                   went down.

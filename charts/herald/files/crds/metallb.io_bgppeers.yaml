@@ -155,8 +155,8 @@ spec:
               enableGracefulRestart:
                 description: |-
                   enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). If unset,
-                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a
-                  holdTime from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
+                  graceful restart is enabled unless the peer has a bfdProfile. An edit that changes the result resets the session,
+                  on all nodes at once.
                 type: boolean
               fromNode:
                 description: |-
@@ -318,9 +318,10 @@ spec:
               holdTime:
                 description: |-
                   holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
-                  the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. Defaults to 90s.
-                  A session uses the lower of this value and the router's. An edit that changes the result resets the session, on
-                  all nodes at once.
+                  the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. A session uses the
+                  lower of this value and the router's. An edit that changes the result resets the session, on all nodes at once.
+                  By default, a node proposes 9s, or 90s if the router rejects that, and itself waits 90s for a router that is
+                  silent but reachable. If keepaliveTime is set, the default is 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -338,7 +339,7 @@ spec:
               keepaliveTime:
                 description: |-
                   keepaliveTime is the interval between BGP KEEPALIVE messages, as a duration such as 30s. It must not exceed
-                  holdTime. Defaults to a third of the hold time.
+                  holdTime. Defaults to a third of the hold time, or to 1.5s with the default hold time of 9s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -812,8 +813,8 @@ spec:
               enableGracefulRestart:
                 description: |-
                   enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). If unset,
-                  graceful restart is enabled unless the peer is tuned to detect dead nodes quickly, with a bfdProfile or a
-                  holdTime from 3s to 89s. An edit that changes the result resets the session, on all nodes at once.
+                  graceful restart is enabled unless the peer has a bfdProfile. An edit that changes the result resets the session,
+                  on all nodes at once.
                 type: boolean
               fromNode:
                 description: |-
@@ -975,9 +976,10 @@ spec:
               holdTime:
                 description: |-
                   holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
-                  the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. Defaults to 90s.
-                  A session uses the lower of this value and the router's. An edit that changes the result resets the session, on
-                  all nodes at once.
+                  the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. A session uses the
+                  lower of this value and the router's. An edit that changes the result resets the session, on all nodes at once.
+                  By default, a node proposes 9s, or 90s if the router rejects that, and itself waits 90s for a router that is
+                  silent but reachable. If keepaliveTime is set, the default is 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -995,7 +997,7 @@ spec:
               keepaliveTime:
                 description: |-
                   keepaliveTime is the interval between BGP KEEPALIVE messages, as a duration such as 30s. It must not exceed
-                  holdTime. Defaults to a third of the hold time.
+                  holdTime. Defaults to a third of the hold time, or to 1.5s with the default hold time of 9s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:

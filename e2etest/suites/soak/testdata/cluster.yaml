@@ -28,7 +28,7 @@ spec: {ipAddressPools: [bgp, both]}
 apiVersion: metallb.io/v1beta2
 kind: BGPPeer
 metadata: {name: tor, namespace: metallb-system}
-spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200, dualStackAddressFamily: true, holdTime: 9s}
+spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200, dualStackAddressFamily: true, enableGracefulRestart: false}
 ---
 # Only Services with the Cluster policy select these Pods, so the controller may mark them not ready.
 apiVersion: apps/v1
