@@ -3,6 +3,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -24,7 +25,10 @@ const (
 )
 
 // CatchUp blocks until the cache of each given kind is at least as recent as the API server was when CatchUp was
-// called. A cache can lag arbitrarily, and a new leader must not plan until it has seen its predecessor's writes.
+// called. A cache can lag arbitrarily, and a new leader must not plan until it has seen its predecessor's writes. After
+// etcd is restored from a backup, a cache can also be ahead, with objects that no longer exist.
+//
+// An object with a namespace stands for the objects of its kind in that namespace.
 func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
 	if !c.awaitInformers(ctx) {
 		return ctx.Err()
@@ -37,53 +41,76 @@ func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
 			if err != nil {
 				return err
 			}
-			return c.catchUp(ctx, kind)
+			return c.catchUp(ctx, kind, obj.GetNamespace())
 		})
 	}
 	return g.Wait()
 }
 
-// catchUp is CatchUp for one kind.
-func (c *Cache) catchUp(ctx context.Context, kind *cachedKind) error {
+// catchUp is CatchUp for one kind, in one namespace or in all.
+//
+// Comparing resource versions is not enough. The list's version advances with writes to any kind, so a cache that is up
+// to date may never reach it. And after a restore, a cache that is out of date may be far beyond it. So catchUp compares
+// the objects.
+func (c *Cache) catchUp(ctx context.Context, kind *cachedKind, namespace string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout) // for the list, and for the events
 	defer cancel()
 	written, _ := kind.written.get()
-	live, err := c.listVersions(ctx, kind)
+	before := cachedVersions(kind.store(), namespace)
+	live, err := c.listVersions(ctx, kind, namespace)
 	if err != nil {
 		return fmt.Errorf("list the versions of %s: %w", kind, err)
 	}
-	for !live.reachedBy(kind.store()) {
-		if !sleep.For(ctx, catchUpPoll) {
-			return fmt.Errorf("wait until the cache of %s is up to date: %w", kind, ctx.Err())
+	for cached := before; !live.reachedBy(before, cached); cached = cachedVersions(kind.store(), namespace) {
+		if cached.list != before.list && cached.list >= live.list {
+			return fmt.Errorf("the cache of %s differs from the API server; if this persists after a restore of etcd, "+
+				"restart the Pod", kind)
+		}
+		for storeVersion(kind.store()) == cached.list {
+			if !sleep.For(ctx, catchUpPoll) {
+				return fmt.Errorf("wait until the cache of %s is up to date: %w", kind, ctx.Err())
+			}
 		}
 	}
-	kind.written.forget(written)
+	if namespace == metav1.NamespaceAll {
+		kind.written.forget(written)
+	}
 	return nil
 }
 
-// liveVersions summarizes a consistent list of one kind.
-type liveVersions struct {
-	list   uint64 // the resource version of the list
-	newest uint64 // the highest resource version of an object
-	count  int
+// versions are the resource versions of the objects of one kind at one moment.
+type versions struct {
+	list    uint64 // that of the list, or of the last event
+	objects map[client.ObjectKey]string
+}
+
+// cachedVersions returns the versions in a store. The objects may be newer than the result's list version.
+func cachedVersions(store store, namespace string) versions {
+	cached := versions{list: storeVersion(store), objects: map[client.ObjectKey]string{}}
+	for _, item := range store.List() {
+		if obj := item.(client.Object); namespace == metav1.NamespaceAll || obj.GetNamespace() == namespace {
+			cached.objects[client.ObjectKeyFromObject(obj)] = obj.GetResourceVersion()
+		}
+	}
+	return cached
 }
 
 // listVersions asks the API server for a consistent list of the kind's metadata.
-func (c *Cache) listVersions(ctx context.Context, kind *cachedKind) (liveVersions, error) {
+func (c *Cache) listVersions(ctx context.Context, kind *cachedKind, namespace string) (versions, error) {
 	options := selectors(kind.selection)
+	options.Namespace = cmp.Or(options.Namespace, namespace)
 	options.Limit = pageSize
-	var live liveVersions
+	live := versions{objects: map[client.ObjectKey]string{}}
 	for {
 		page := &metav1.PartialObjectMetadataList{}
 		page.SetGroupVersionKind(listKind(kind.gvk))
 		if err := c.apiReader.List(ctx, page, options); err != nil {
-			return liveVersions{}, err
+			return versions{}, err
 		}
 		for i := range page.Items {
-			live.newest = max(live.newest, parseVersion(page.Items[i].ResourceVersion))
+			live.objects[client.ObjectKeyFromObject(&page.Items[i])] = page.Items[i].ResourceVersion
 		}
 		live.list = parseVersion(page.ResourceVersion)
-		live.count += len(page.Items)
 		options.Continue = page.Continue
 		if options.Continue == "" {
 			return live, nil
@@ -91,15 +118,24 @@ func (c *Cache) listVersions(ctx context.Context, kind *cachedKind) (liveVersion
 	}
 }
 
-// reachedBy reports whether a store is at least as recent as the list.
+// reachedBy reports whether a cache is at least as recent as the list. before is the cache before the list was
+// requested.
 //
-// Comparing versions is not enough, because the list's version advances with writes to any kind. If the last pool
-// changed at version 100 and the cluster is now at 900, an up-to-date store of pools may still be at 100. However,
-// events arrive in order. A store that has seen the newest listed object can only be missing deletions, and in that
-// case it contains more objects than the list.
-func (live liveVersions) reachedBy(store store) bool {
-	version := storeVersion(store)
-	return version >= live.list || (version >= live.newest && len(store.List()) == live.count)
+// Each object must be as listed, or have been edited since. An edit shows in that the cache has received a change of
+// the object, and has passed the list's version. So an object that is edited all the time holds nobody up.
+func (live versions) reachedBy(before, cached versions) bool {
+	isCurrent := func(key client.ObjectKey) bool {
+		edited := cached.objects[key] != before.objects[key] && cached.list >= live.list
+		return cached.objects[key] == live.objects[key] || edited
+	}
+	for _, objects := range []map[client.ObjectKey]string{live.objects, cached.objects} {
+		for key := range objects { // in any order
+			if !isCurrent(key) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // storeVersion returns the resource version of the last event that a store has received.
@@ -132,7 +168,7 @@ func (c *Cache) awaitOwnWrites(ctx context.Context, kind *cachedKind) error {
 	version, at := kind.written.get()
 	for storeVersion(kind.store()) < version {
 		if time.Since(at) > requestTimeout {
-			return c.catchUp(ctx, kind)
+			return c.catchUp(ctx, kind, metav1.NamespaceAll)
 		}
 		if !sleep.For(ctx, catchUpPoll) {
 			return ctx.Err()

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,7 +17,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/cache"
 	ctrlcache "sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -29,41 +29,42 @@ func pooled(name, version string) *v1beta1.IPAddressPool {
 	return pool
 }
 
-func cached(objs ...*v1beta1.IPAddressPool) cache.Store {
-	store := cache.NewStore(cache.MetaNamespaceKeyFunc)
-	for _, o := range objs {
-		if err := store.Add(o); err != nil {
-			panic(err)
-		}
+// versionsAt returns the versions of objects, each given as NAME=VERSION.
+func versionsAt(list uint64, objects ...string) versions {
+	v := versions{list: list, objects: map[client.ObjectKey]string{}}
+	for _, obj := range objects {
+		name, version, _ := strings.Cut(obj, "=")
+		v.objects[client.ObjectKey{Name: name}] = version
 	}
-	return store
+	return v
 }
 
 func TestReached(t *testing.T) {
 	t.Parallel()
-	now := liveVersions{list: 100, newest: 9, count: 2} // a of version 7, and b of version 9
+	live := versionsAt(100, "a=7", "b=9")
+	lagging := versionsAt(6, "a=6")
+	restored := versionsAt(900, "a=7") // b was deleted after the backup
 	tests := []struct {
-		name string
-		s    cache.Store
-		want bool
+		name           string
+		before, cached versions
+		want           bool
 	}{
-		{"nothing yet", cached(), false},
-		{"the same, with older events", cached(pooled("a", "7"), pooled("b", "9")), true},
-		{"an old version", cached(pooled("b", "9"), pooled("a", "6")), false},
-		{"one that is not there yet", cached(pooled("b", "9")), false},
-		{"one that is gone", cached(pooled("c", "3"), pooled("a", "7"), pooled("b", "9")), false},
-		{"a newer version", cached(pooled("a", "7"), pooled("b", "101")), true},
-		{"versions are numbers", cached(pooled("a", "7"), pooled("b", "10")), true},
-		{"all that happened since the list", cached(pooled("d", "102")), true}, // a and b are gone again
+		{"nothing yet", versionsAt(0), versionsAt(0), false},
+		{"the same, with older events", lagging, versionsAt(9, "a=7", "b=9"), true},
+		{"an old version", lagging, versionsAt(9, "a=6", "b=9"), false},
+		{"one that is not there yet", lagging, versionsAt(7, "a=7"), false},
+		{"one that is gone", lagging, versionsAt(9, "a=7", "b=9", "c=8"), false},
+		{"a newer version", lagging, versionsAt(101, "a=7", "b=101"), true},
+		{"one that was deleted since", lagging, versionsAt(102, "b=9", "d=101"), true},
+		{"before the relist after a restore", restored, restored, false},
+		{"the same, with an edit after the backup", versionsAt(900, "a=7", "b=900"), versionsAt(900, "a=7", "b=900"), false},
+		{"a watch that has missed the restore", restored, versionsAt(901, "a=7", "c=901"), false},
+		{"after the relist", restored, versionsAt(99, "a=7", "b=9"), true},
 	}
 	for _, tt := range tests {
-		if got := now.reachedBy(tt.s); got != tt.want {
+		if got := live.reachedBy(tt.before, tt.cached); got != tt.want {
 			t.Errorf("%s: reached %v, want %v", tt.name, got, tt.want)
 		}
-	}
-	empty := liveVersions{list: 100}
-	if !empty.reachedBy(cached()) || empty.reachedBy(cached(pooled("a", "7"))) {
-		t.Error("of no object")
 	}
 }
 
@@ -77,7 +78,7 @@ type livePool struct {
 func (p livePool) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 	page := list.(*metav1.PartialObjectMetadataList)
 	page.ResourceVersion = "100"
-	page.Items = []metav1.PartialObjectMetadata{{ResourceVersion: p.version}}
+	page.Items = []metav1.PartialObjectMetadata{{Namespace: testPool("a").Namespace, Name: "a", ResourceVersion: p.version}}
 	return p.err
 }
 
@@ -116,6 +117,34 @@ func TestCatchUpWaits(t *testing.T) {
 	})
 }
 
+// restoredServer is an API server whose etcd was restored from a backup without any pool.
+type restoredServer struct{ client.Reader }
+
+func (restoredServer) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	list.SetResourceVersion("1")
+	return nil
+}
+
+// After a restore, the cache's version is beyond the API server's. That does not make it up to date.
+func TestCatchUpAfterRestore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startWithPool(t)
+		kinds := []client.Object{&v1beta1.IPAddressPool{}}
+		f.cache.apiReader = restoredServer{}
+		if err := f.cache.CatchUp(t.Context(), kinds); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a cache that is not listed again: %v", err)
+		}
+		time.AfterFunc(time.Second, func() { f.kinds[pools].Add(testPool("b")) })
+		if err := f.cache.CatchUp(t.Context(), kinds); err == nil || !strings.Contains(err.Error(), "differs") {
+			t.Errorf("a watch that has missed the restore: %v", err)
+		}
+		if err := f.cache.CatchUp(t.Context(), []client.Object{&v1beta1.IPAddressPool{Namespace: "other"}}); err != nil {
+			t.Errorf("another namespace: %v", err)
+		}
+	})
+}
+
 // TestListShowsOwnWrites checks that a list waits until the cache has what this component has written.
 func TestListShowsOwnWrites(t *testing.T) {
 	t.Parallel()
@@ -150,25 +179,26 @@ func TestListShowsOwnWrites(t *testing.T) {
 // version.
 func TestListVersions(t *testing.T) {
 	t.Parallel()
-	const item = `{"metadata":{"resourceVersion":"%d"}}`
+	const item = `{"metadata":{"name":%q,"resourceVersion":"%d"}}`
 	cfg, w := testServer(t, http.StatusOK, fmt.Sprintf(`{"kind":"PartialObjectMetadataList",`+
-		`"apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"8"},"items":[`+item+`,`+item+`]}`, 7, 3))
+		`"apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"8"},"items":[`+item+`,`+item+`]}`, "a", 7, "b", 3))
 	scheme := NewScheme()
 	options := ctrlcache.Options{Scheme: scheme, Mapper: newRESTMapper(scheme), ByObject: controllerSelection()}
 	c, err := newCache(cfg, options, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, obj := range []client.Object{&corev1.Service{}, &v1beta1.IPAddressPool{}} {
+	for _, obj := range []client.Object{&corev1.Service{}, &corev1.Service{Namespace: "shop"}, &v1beta1.IPAddressPool{}} {
 		kind := c.kinds[KindOf(obj, c.options.Scheme)]
-		got, err := c.listVersions(t.Context(), kind)
-		if want := (liveVersions{list: 8, newest: 7, count: 2}); err != nil || got != want {
+		got, err := c.listVersions(t.Context(), kind, obj.GetNamespace())
+		if want := versionsAt(8, "a=7", "b=3"); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v; want %+v", kind, got, err, want)
 		}
 	}
 	const as = " application/vnd.kubernetes.protobuf;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 	if diff := cmp.Diff([]string{
 		"GET /api/v1/services?limit=500" + as,
+		"GET /api/v1/namespaces/shop/services?limit=500" + as,
 		"GET /apis/metallb.io/v1beta1/namespaces/herald/ipaddresspools?" +
 			"fieldSelector=metadata.namespace%3Dherald&limit=500" + as,
 	}, w.requests); diff != "" {

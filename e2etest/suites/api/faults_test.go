@@ -5,14 +5,10 @@ package api
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -24,8 +20,7 @@ import (
 // faultProxy is a proxy that injects faults into writes to the API server. It drops responses, drops or delays
 // requests, and returns server errors.
 type faultProxy struct {
-	target  *url.URL
-	http    http.Transport
+	*upstream
 	delayed sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
@@ -36,36 +31,10 @@ type faultProxy struct {
 // startFaultProxy starts a proxy in front of an API server, and returns a client configuration that uses it.
 func startFaultProxy(t *testing.T, to *rest.Config, seed uint64) (*rest.Config, *faultProxy) {
 	t.Helper()
-	target, err := url.Parse(to.Host)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &faultProxy{
-		target: target, rng: rand.New(rand.NewPCG(seed, 1)), counts: map[string]int{},
-		http: http.Transport{
-			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
-			ForceAttemptHTTP2: true,
-		}, //nolint:gosec // self-signed certificate
-	}
-	proxy := &httputil.ReverseProxy{
-		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(target) },
-		Transport:     &n.http,
-		FlushInterval: -1, // watches
-		ErrorLog:      slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
-	}
-	server := httptest.NewUnstartedServer(n.handler(proxy))
-	server.EnableHTTP2 = true
-	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
-	server.StartTLS()
-	t.Cleanup(func() {
-		server.CloseClientConnections()
-		server.Close()
-		n.delayed.Wait()
-		n.http.CloseIdleConnections()
-	})
-	config := rest.CopyConfig(to)
-	config.Host = server.URL
-	return config, n
+	n := &faultProxy{rng: rand.New(rand.NewPCG(seed, 1)), counts: map[string]int{}}
+	n.upstream = newUpstream(t, to)
+	t.Cleanup(n.delayed.Wait)
+	return serveProxy(t, to, n.handler(n.proxy())), n
 }
 
 func (n *faultProxy) randomPercent() int {
