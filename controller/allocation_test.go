@@ -352,8 +352,7 @@ func TestGuard(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			// It has not just gone: see TestGuardWaitsForFurtherDeletions.
-			g := &guard{definitions: &tt.answer, existing: sets.New("main")}
+			g := &guard{definitions: &tt.answer}
 			frozen, again, err := g.check(t.Context(), tt.pools, usersOf(tt.service), now)
 			if diff := cmp.Diff(tt.frozen, frozen); diff != "" {
 				t.Errorf("frozen (-want +got):\n%s", diff)
@@ -373,82 +372,6 @@ func TestGuardIgnoresForgedPoolNames(t *testing.T) {
 	services := []*corev1.Service{service("many", "a,b,c,d"), without}
 	if diff := cmp.Diff(sets.New("a", "b"), usersOf(services...).missing(sets.New("main"))); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
-	}
-}
-
-// A user who keeps writing new pool names into the annotation does not extend the grace period.
-func TestGuardIgnoresChangingAnnotation(t *testing.T) {
-	t.Parallel()
-	g := &guard{definitions: &fakeDefinitions{}}
-	now := time.Now()
-	for _, name := range []string{"main", "forged-1", "forged-2"} {
-		pools := []*v1beta1.IPAddressPool{pool("main")}
-		frozen, _, err := g.check(t.Context(), pools, usersOf(service("web", name)), now)
-		if err != nil || len(frozen) > 0 {
-			t.Errorf("annotation %q: frozen pools %v, error %v; want none", name, frozen, err)
-		}
-		now = now.Add(deletionGrace)
-	}
-}
-
-// kubectl delete ipaddresspools --all deletes pools one at a time. None counts as removed until the deletions stop.
-func TestGuardWaitsForFurtherDeletions(t *testing.T) {
-	t.Parallel()
-	services := []*corev1.Service{service("1", "a"), service("2", "b"), service("3", "c")}
-	type answer struct {
-		Frozen []string
-		Again  time.Duration
-	}
-	type step struct {
-		after time.Duration
-		pools string
-		want  answer
-	}
-	tests := map[string][]step{
-		"all go": {
-			{0, "abcd", answer{}},
-			{time.Minute, "bcd", answer{[]string{"a"}, deletionGrace}},
-			{time.Second, "cd", answer{[]string{"a", "b"}, deletionGrace}},
-			{time.Second, "cd", answer{[]string{"a", "b"}, deletionGrace - time.Second}},
-			{0, "c", answer{[]string{"a", "b"}, deletionGrace}}, // no Service has an address of d
-			{time.Second, "", answer{}},                         // nothing changes without pools
-			{time.Hour, "b", answer{[]string{"a", "c"}, deletionGrace}},
-			{time.Second, "abc", answer{}},
-		},
-		"one goes": {
-			{0, "abc", answer{}},
-			{time.Minute, "ac", answer{[]string{"b"}, deletionGrace}},
-			{deletionGrace - 1, "ac", answer{[]string{"b"}, 1}},
-			{1, "ac", answer{}},
-			{time.Minute, "ac", answer{}},
-			{0, "abc", answer{}},
-			{0, "ac", answer{[]string{"b"}, deletionGrace}},
-		},
-		"it went before this replica led": {
-			{0, "bc", answer{[]string{"a"}, deletionGrace}},
-			{deletionGrace, "bc", answer{}},
-		},
-	}
-	for name, steps := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			g := &guard{definitions: &fakeDefinitions{}}
-			now := time.Now()
-			for i, s := range steps {
-				now = now.Add(s.after)
-				objs := snapshot.Objects{Services: services}
-				for _, n := range s.pools {
-					objs.Pools = append(objs.Pools, pool(string(n)))
-				}
-				frozen, again, err := g.check(t.Context(), objs.Pools, usersOf(objs.Services...), now)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if diff := cmp.Diff(s.want, answer{frozen, again}); diff != "" {
-					t.Errorf("step %d (-want +got):\n%s", i, diff)
-				}
-			}
-		})
 	}
 }
 
@@ -507,8 +430,8 @@ func TestGuardInFirstMinute(t *testing.T) {
 			Services: []*corev1.Service{service("a", "gone")},
 		}
 		var frozen []string
-		for _, at := range []time.Duration{-deletionGrace, -deletionGrace, 0} {
-			frozen, _, _ = g.check(t.Context(), objs.Pools, usersOf(objs.Services...), now.Add(at))
+		for range 2 {
+			frozen, _, _ = g.check(t.Context(), objs.Pools, usersOf(objs.Services...), now)
 			objs.Pools = objs.Pools[:1]
 		}
 		if len(frozen) != want {

@@ -176,7 +176,7 @@ func TestPlannerEqualsFullPlan(t *testing.T) {
 				partial++
 			}
 			if c.IntN(5) > 0 {
-				c.objs, _ = status.Preview(c.objs, plan, problems, options)
+				c.objs, _, _ = status.Preview(c.objs, plan, problems, options)
 			}
 		}
 	}

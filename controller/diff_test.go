@@ -75,6 +75,7 @@ type editedCluster struct {
 	seed       uint64
 	random     *rand.Rand
 	controller *allocationReconciler
+	journal    memoStore
 	writes     int      // in the latest reconcile
 	history    []string // all edits so far
 }
@@ -92,7 +93,7 @@ func newEditedCluster(t *testing.T, scheme *runtime.Scheme, seed uint64) *edited
 	c.controller = newController(&c.fakeCluster)
 	c.client = cacheWithScheme{&fakeCache{objs: &c.objs}, scheme}
 	c.controller.writer = c
-	c.controller.memory = memory.New(memoryWindow, &memoStore{})
+	c.controller.memory = memory.New(memoryWindow, &c.journal)
 	for _, name := range []string{"a", "b"} {
 		c.store(c.edit("Node", "", name, "", ""))
 		c.store(c.edit("Namespace", "", name, "", ""))
@@ -185,30 +186,34 @@ func (c *editedCluster) store(edit manifest.Edit) (changed bool) {
 	return !sameSpec || !reflect.DeepEqual(obj.GetLabels(), previous.GetLabels())
 }
 
-// settle reconciles until the controller writes nothing.
+// settle reconciles until the controller writes nothing, and holds no revocation.
 func (c *editedCluster) settle() {
-	for range 10 {
-		time.Sleep(deletionGrace)
+	for range 20 {
+		time.Sleep(time.Millisecond)
 		c.writes = 0
 		_, err := reconcileOnce(c.t, c.controller)
 		c.must(err)
-		if c.writes == 0 {
+		if c.writes > 0 {
+			continue
+		}
+		if c.controller.revocations.nextDue(time.Now()).IsZero() {
 			return
 		}
+		time.Sleep(revocationGrace)
 	}
 	c.t.Fatalf("-diff-seed=%d: the controller keeps writing", c.seed)
 }
 
-// state returns the cluster as heraldctl reads it, but with the memos that the controller has now. The journal also
-// has obsolete ones until its next write, which can change the free IP that heraldctl expects a Service to get.
+// state returns the cluster as heraldctl reads it.
 func (c *editedCluster) state() *cluster.State {
 	state := &cluster.State{Namespace: ns, Taken: metav1.Now(), Objects: c.objs}
-	for _, m := range c.controller.memory.Update(c.objs.Services, time.Now()) {
+	for _, m := range c.journal.list {
 		state.Remembered = append(state.Remembered, cluster.RememberedService{
 			Namespace: m.Key.Namespace,
 			Name:      m.Key.Name,
 			Addresses: m.Addresses,
-			Until:     metav1.NewTime(m.Freed.Add(memoryWindow)),
+			Until:     metav1.NewTime(m.Until),
+			Released:  m.Released,
 			Displaced: m.Displaced,
 		})
 	}

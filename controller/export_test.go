@@ -5,6 +5,8 @@ package controller
 import (
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -29,6 +31,27 @@ func (p Planner) Plan(
 	p.planner.converted.Accepted = nil
 	return p.planner.decide().writes, in.forAllocator(model.Services{}).Snapshot(&model.Snapshot{}).Remembered
 }
+
+// Revocations holds back the provisional writes of one process.
+type Revocations struct{ revocations }
+
+// Confirm calls catchUp if a revocation is due.
+func (r *Revocations) Confirm(now time.Time, catchUp func()) {
+	_ = r.confirm(func() time.Time { return now }, func() error {
+		catchUp()
+		return nil
+	})
+}
+
+// Hold returns the writes that may be sent now, and the Services whose writes are held.
+func (r *Revocations) Hold(
+	writes []status.Write, objs snapshot.Objects, now time.Time,
+) ([]status.Write, sets.Set[model.ServiceKey]) {
+	return r.hold(writes, objs.Pools, now)
+}
+
+// NextDue returns when a held revocation is due, or the zero time.
+func (r *Revocations) NextDue(now time.Time) time.Time { return r.nextDue(now) }
 
 // DescribeWrites returns all that the Writer sends or records for each write.
 var DescribeWrites = describeWrites

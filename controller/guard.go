@@ -17,36 +17,22 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-const (
-	// deletionGrace is how long after the deletion of a pool more deletions are expected: kubectl delete --all sends
-	// one request after the other.
-	deletionGrace = 2 * time.Second
-	// poolDefinition is the name of the CRD of IPAddressPool.
-	poolDefinition = "ipaddresspools." + api.GroupMetalLB
-)
+// poolDefinition is the name of the CRD of IPAddressPool.
+const poolDefinition = "ipaddresspools." + api.GroupMetalLB
 
-// guard keeps Services from being renumbered while pools are missing that may come back, or while more pools are about
-// to be deleted. A plan made at such a moment would move Services from the missing pools to those that go next. Pools
-// may come back after their CRD is reinstalled, because deleting a CRD deletes all of its objects.
+// guard keeps Services from being renumbered while pools are missing that may come back. They may do so after their CRD
+// is reinstalled, because deleting a CRD deletes all of its objects.
 //
 // It acts when a Service has an IP from a pool that does not exist, and other pools do exist. A frozen pool assigns no
 // IPs, but Services keep those that they have.
 //
-//	the CRD is gone or unreadable               error: nothing is changed
-//	the CRD was just installed                  the pool is frozen, unless it was created after that
-//	a pool was deleted within deletionGrace     the pool is frozen
-//	otherwise                                   a user has deleted the pool, and its Services are renumbered
+//	the CRD is gone or unreadable    error: nothing is changed
+//	the CRD was just installed       the pool is frozen, unless it was created after that
+//	otherwise                        a user has deleted the pool, and its Services are renumbered
 type guard struct {
 	definitions definitions
 	// created holds the creation times of the existing pools, and of the missing ones if the guard has seen them.
 	created map[string]time.Time
-
-	// existing are the pools that existed at the previous check.
-	existing sets.Set[string]
-	// missing are the pools that Services had IPs from, but that did not exist, at the previous check.
-	missing sets.Set[string]
-	// graceUntil is the end of deletionGrace after the latest deletion.
-	graceUntil time.Time
 }
 
 // definitions inspects a CRD to determine why its objects are missing. kube.Definitions implements it.
@@ -63,50 +49,35 @@ func (g *guard) check(
 	users *poolUsers,
 	now time.Time,
 ) (frozen []string, requeueAfter time.Duration, err error) {
-	g.observe(pools, users, now)
-	if len(g.missing) == 0 {
+	missing := g.observe(pools, users)
+	if len(missing) == 0 {
 		return nil, 0, nil
 	}
-	missing := sets.List(g.missing)
 	reinstallGrace, err := g.definitions.RemainingGrace(ctx, poolDefinition)
 	if err != nil {
 		return nil, 0, fmt.Errorf("check whether pools %v were deleted: %w", missing, err)
 	}
-	mayComeBack := slices.DeleteFunc(slices.Clone(missing), func(name string) bool {
+	mayComeBack := slices.DeleteFunc(missing, func(name string) bool {
 		return !kube.MayBeRestored(g.created[name], reinstallGrace, now)
 	})
-	switch {
-	case now.Before(g.graceUntil) && len(mayComeBack) < len(missing):
-		return missing, g.graceUntil.Sub(now), nil
-	case len(mayComeBack) > 0:
-		return mayComeBack, reinstallGrace, nil
+	if len(mayComeBack) == 0 {
+		return nil, 0, nil
 	}
-	return nil, 0, nil
+	return mayComeBack, reinstallGrace, nil
 }
 
-// observe records which pools exist and which are missing, and restarts deletionGrace if one has gone.
-func (g *guard) observe(pools []*v1beta1.IPAddressPool, users *poolUsers, now time.Time) {
-	existing := sets.New[string]()
+// observe records when the pools were created, and returns the names of the missing ones, sorted.
+func (g *guard) observe(pools []*v1beta1.IPAddressPool, users *poolUsers) []string {
 	created := map[string]time.Time{}
 	for _, pool := range pools {
-		existing.Insert(pool.Name)
 		created[pool.Name] = pool.CreationTimestamp.Time
 	}
-	missing := users.missing(existing)
+	missing := users.missing(sets.KeySet(created))
 	for name := range missing {
 		created[name] = g.created[name]
 	}
-	poolDeleted := !existing.IsSuperset(g.existing)
-	// The grace period also starts when the first pools are seen: a new leader may have missed a deletion, and
-	// restored pools reappear one by one. A new missing name does not start it, because any tenant can write one
-	// into an annotation.
-	firstPools := len(g.existing) == 0
-	if poolDeleted || firstPools {
-		g.graceUntil = now.Add(deletionGrace)
-	}
 	g.created = created
-	g.existing = existing
-	g.missing = missing
+	return sets.List(missing)
 }
 
 // poolUsers counts the Services that have IPs from each pool. It ignores those of other load balancers, which have

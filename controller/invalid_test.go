@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
@@ -406,7 +407,9 @@ func (c *servingCluster) objects() (o snapshot.Objects) {
 // reconcile applies the controller's writes until there are none. justDeleted are pools in their grace period.
 func (c *servingCluster) reconcile(justDeleted ...string) {
 	for range 5 {
-		writes, _ := newController(&fakeCluster{}).plan(inputOf(c.objects(), justDeleted...))
+		in := inputOf(c.objects(), justDeleted...)
+		in.now = time.Now()
+		writes := newController(&fakeCluster{}).newPlanner().plan(in).writes // revocations do not wait
 		if len(writes) == 0 {
 			return
 		}

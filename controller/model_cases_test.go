@@ -34,6 +34,8 @@ func TestModelDetectsMutations(t *testing.T) {
 		{"reservation status is ignored", mutations{ignoreReservationStatus: true}, "reservation"},
 		{"deleted Services are forgotten", mutations{forgetDeleted: true}, "back"},
 		{"deleted Services are not persisted", mutations{skipPersistDeleted: true}, "back"},
+		{"revocations do not wait", mutations{skipGrace: true}, "before the grace period ended"},
+		{"revocations are not confirmed", mutations{skipConfirmation: true}, "unconfirmed view"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -179,6 +181,9 @@ func TestLostWriteResponse(t *testing.T) {
 			clear(leader.backoff)
 			leader.planWithoutFaults(w)
 			leader.deliverWrites(w, 100)
+			w.now = w.now.Add(grace)
+			leader.planWithoutFaults(w)
+			leader.deliverWrites(w, 100)
 		}
 		if f == delayed {
 			// The delayed write conflicts, because the resource version has changed.
@@ -199,28 +204,30 @@ func TestLostWriteResponse(t *testing.T) {
 // TestTwoLeaders resumes a paused leader that is about to assign an IP which its successor has already assigned.
 // Resource versions alone cannot prevent that, because the two writes go to different Services.
 //
-//	old leader   pool {.1 .2}: blue/a gets .1, blue/b gets .2   pauses before or after the journal
-//	user         pool {.2}
-//	new leader   takes the journal over; blue/b may get .2, so blue/a has to wait.
-//	             blue/b gets a reason, and so a new version. blue/a gets .2
+//	old leader   pool {.1 .2}: blue/a gets .1, green/b gets .2   pauses before or after the journal
+//	user         pool {.2}, only for blue
+//	new leader   takes the journal over; green/b may get .2, so blue/a has to wait.
+//	             green/b gets a reason, and so a new version. blue/a gets .2
 //	old leader   wakes up: all its requests conflict
 func TestTwoLeaders(t *testing.T) {
 	t.Parallel()
-	want := map[string][]netip.Addr{"blue/a": {address(model.IPv4, 2)}, "blue/b": nil}
+	want := map[string][]netip.Addr{"blue/a": {address(model.IPv4, 2)}, "green/b": nil}
 	for _, recorded := range []bool{false, true} {
 		w := newWorld(mutations{})
 		old := w.replicas[0]
 		next := w.replicas[1]
 		w.putPool(ipv4Pool(1, 2))
 		w.putService(basicService("blue", "a"))
-		w.putService(basicService("blue", "b"))
+		w.putService(basicService("green", "b"))
 		old.catchUp(&w.apiServer)
 		old.planWithoutFaults(w)
 		if recorded {
 			old.deliverWrites(w, 1)
 		}
 
-		w.putPool(ipv4Pool(2, 2))
+		shrunk := ipv4Pool(2, 2)
+		shrunk.allocateTo = &allocationIntent{namespaces: []string{"blue"}}
+		w.putPool(shrunk)
 		w.leader = 1
 		next.leading = true
 		for range 2 {

@@ -17,8 +17,8 @@ import (
 // The model's invariants. Plans and writes are checked against the view that the replica planned from. A converged
 // cluster is checked against the API server.
 
-// checkPlan checks that no Service is left pending while an IP is available to it. Older Services and existing
-// assignments take precedence.
+// checkPlan checks that no Service is left pending while an IP is available to it. Existing assignments, Services
+// that return to a former IP, and older Services take precedence.
 func (w *world) checkPlan(r *view) {
 	r.oracle = newOracle(r)
 	for _, s := range r.oracle.servicesByAge {
@@ -50,7 +50,7 @@ func (w *world) checkPlan(r *view) {
 // RequireDualStack, all missing families must be available.
 func (o *oracle) withheldIP(s svc, missing []model.Family) netip.Addr {
 	before := func(t svc, a netip.Addr) bool {
-		return slices.Contains(assigned(t), a) || compareAge(t, s) < 0
+		return slices.Contains(assigned(t), a) || compareAge(t, s) < 0 || o.returns(t)
 	}
 	if requested := s.intent.requestedIPs; len(requested) == 1 && len(missing) == 2 &&
 		s.intent.policy == model.PreferDualStack {
@@ -80,9 +80,13 @@ func (w *world) checkWrite(r *view, before, after svc) {
 	had := assigned(before)
 	has := assigned(after)
 	for _, a := range had {
-		if !slices.Contains(has, a) && !o.mayRevoke(seen, a) {
+		if slices.Contains(has, a) {
+			continue
+		}
+		if !o.mayRevoke(seen, a) {
 			w.fail("%s lost %s, although the configuration allows it", after.intent.key(), a)
 		}
+		w.checkRevocation(r, seen, after, a)
 	}
 	for _, a := range has {
 		if slices.Contains(had, a) {
@@ -90,6 +94,7 @@ func (w *world) checkWrite(r *view, before, after svc) {
 		}
 		w.assignedFrom[after.intent.key()+" "+a.String()] = r
 		w.checkReservationsRespected(o, seen, a)
+		w.checkRested(r, seen, a)
 		if !o.eligible(seen.intent, a) {
 			w.fail("%s was assigned %s, for which it is not eligible", after.intent.key(), a)
 		}

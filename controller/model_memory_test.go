@@ -42,8 +42,12 @@ func (w *world) recordDisplacements(services []model.Service, plan *ipam.Result)
 	}
 	for i := range services {
 		key := services[i].Key.String()
-		if lost := plan.Displaced(&services[i]); len(lost) > 0 {
-			w.displacements[key] = displacement{slices.Concat(w.recentlyDisplaced(key), lost), w.now}
+		for _, c := range plan.GivenUp(&services[i]) {
+			lost := w.recentlyDisplaced(key)
+			if c.Displaced {
+				lost = append(slices.Clip(lost), c.Address)
+			}
+			w.displacements[key] = displacement{lost, w.now}
 		}
 	}
 }
@@ -167,10 +171,7 @@ func (w *world) checkRetainedIPsUsedLast(o *oracle, s svc) {
 	}
 	for _, a := range d.Added {
 		p, _ := o.validPoolOf(a)
-		if o.holder(a) != nil || slices.Contains(o.deletions[s.intent.key()].addrs, a) ||
-			slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
-				return m.Key == keyOf(s.intent) && slices.Contains(m.Addresses, a)
-			}) {
+		if o.holder(a) != nil || slices.Contains(o.deletions[s.intent.key()].addrs, a) || o.isFormerIP(s, a) {
 			continue
 		}
 		if !slices.ContainsFunc(values(o.deletions), func(d deletion) bool {

@@ -9,9 +9,12 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -73,6 +76,11 @@ type view struct {
 	decisions map[string]*ipam.Decision
 	plan      ipam.Result
 	oracle    *oracle
+
+	number      int // among the plans of all replicas
+	at          time.Time
+	progress    progress
+	losingSince map[types.UID]time.Time
 }
 
 func (r *view) objects(states map[string]storedState) snapshot.Objects {
@@ -110,6 +118,9 @@ type replica struct {
 
 	tables  snapshot.Tables
 	planner controller.Planner
+
+	revocations controller.Revocations
+	losingSince map[types.UID]time.Time // of the previous view
 
 	leading  bool // it believes that it is the leader
 	journal  *journal.Journal
@@ -197,6 +208,11 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	if len(r.pending) > 0 || r.deposed || r.takeOver(w, d) {
 		return // a reconcile ends before the next one begins
 	}
+	r.revocations.Confirm(w.now, func() {
+		if !w.skipConfirmation {
+			r.catchUp(&w.apiServer)
+		}
+	})
 	var open []status.InFlight
 	if r.journal != nil {
 		r.resolveInFlight(w)
@@ -223,20 +239,26 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	snap.Remembered = b.remembered
 	w.mutateSnapshot(&snap)
 	b.plan = ipam.Plan(snap)
-	w.recordDisplacements(snap.Services, &b.plan)
-	if !w.forgetDisplaced {
-		r.memory.Follow(snap.Services, &b.plan, w.now)
-	}
 	for i := range b.plan.Services {
 		d := &b.plan.Services[i]
 		b.decisions[d.Key.String()] = d
 	}
+	r.recordLosses(w, b)
 	w.checkPlan(b)
 	w.checkPlannedReservations(b.oracle)
 	w.checkQuotas(b.oracle)
 	w.checkRecreated(b.oracle)
 	opt := status.ControllerOptions{Namespace: heraldNamespace, Now: w.now, InFlight: open, Pools: snap.Pools}
-	for _, write := range w.checkWrites(writes, status.Controller(objs, b.plan, problems, opt)) {
+	writes = w.checkWrites(writes, status.Controller(objs, b.plan, problems, opt))
+	var held sets.Set[model.ServiceKey]
+	if !w.skipGrace {
+		writes, held = r.revocations.Hold(writes, objs, w.now)
+	}
+	w.recordDisplacements(snap.Services, &b.plan)
+	if !w.forgetDisplaced {
+		r.memory.Follow(snap.Services, &b.plan, held, w.now)
+	}
+	for _, write := range writes {
 		id := objectID(&write)
 		if r.backoff[id] > 0 {
 			r.backoff[id]--

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/reason"
 )
@@ -16,6 +15,8 @@ import (
 var (
 	ops  = flag.Int("ops", 100_000, "number of operations in TestModel")
 	seed = flag.Uint64("seed", 0, "replay the TestModel history with this seed")
+
+	firstSeed = flag.Uint64("first-seed", 1, "the seed of the first history in TestModel")
 )
 
 // opsPerHistory is the length of a history. Each history starts from an empty cluster.
@@ -24,10 +25,10 @@ const opsPerHistory = 500
 // TestModel runs random histories against the allocator. Users edit, delete and recreate Services, pools, quotas,
 // reservations and namespaces, and finalizers delay deletions. Meanwhile caches lag, replicas restart between planning
 // and writing, requests fail or arrive late, responses are lost, and deposed leaders keep writing. The invariants are
-// in model_invariants_test.go and model_quota_test.go.
+// in model_invariants_test.go, model_revocation_test.go and model_quota_test.go.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	first := uint64(time.Now().UnixNano())
+	first := *firstSeed
 	n := (*ops + opsPerHistory - 1) / opsPerHistory
 	if testing.Short() {
 		n = 1 + n/50
@@ -71,6 +72,10 @@ func requiredCoverage() []string {
 		"returned after an undo",
 		"former IP preferred to a lower one",
 		"retained IP reassigned",
+		"given-up IP reassigned",
+		"revoked after the grace period",
+		"revoked at once, on request",
+		"revoked at once, for another Service's port",
 		"reserved and in use",
 		"converged at the limit of a quota",
 	}

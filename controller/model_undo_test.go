@@ -23,11 +23,26 @@ func (w *world) listExternalIPs(r randomizer) {
 	w.putService(in)
 }
 
-// mistakeAndUndo edits a pool once or twice and reverts that, possibly under a new leader. Each Service that then
-// needs an IP must get its former one, if that is available.
-func (w *world) mistakeAndUndo(r randomizer) {
-	original, exists := w.pools.live[pick(r, poolNames())]
+// randomMistake returns an edit of a pool or of a Service's request, and its undo. Both are nil if the object that it
+// has picked does not exist.
+func (w *world) randomMistake(r randomizer) (edit, undo func()) {
+	if p, exists := w.pools.live[pick(r, poolNames())]; exists && !r.oneIn(4) {
+		return func() { w.editPool(p.intent.name, r) }, func() { w.putPool(p.intent) }
+	}
+	s, exists := w.services.live[pick(r, nsNames())+"/"+pick(r, serviceNames())]
 	if !exists {
+		return nil, nil
+	}
+	mistyped := *s.intent
+	mistyped.setRequest(r)
+	return func() { w.putService(&mistyped) }, func() { w.putService(s.intent) }
+}
+
+// mistakeAndUndo makes a mistake once or twice and reverts that, possibly under a new leader. Each Service that then
+// needs an IP must get its former one, if that was free at the time.
+func (w *world) mistakeAndUndo(r randomizer) {
+	edit, undo := w.randomMistake(r)
+	if edit == nil {
 		return
 	}
 	w.converge(r)
@@ -35,15 +50,15 @@ func (w *world) mistakeAndUndo(r randomizer) {
 	w.converge(r)
 	before := maps.Clone(w.services.live)
 	for range 1 + r.IntN(2) {
-		w.editPool(original.intent.name, r)
+		edit()
 		w.converge(r)
 	}
 	if r.oneIn(2) && !w.privateJournals {
 		w.switchLeader(r)
 	}
-	w.tracef("the edit of pool %s is undone", original.intent.name)
+	w.tracef("the edit is undone")
 	displaced := maps.Clone(w.services.live)
-	w.putPool(original.intent)
+	undo()
 	w.converge(r)
 	if w.err != nil {
 		return
@@ -56,7 +71,7 @@ func (w *world) mistakeAndUndo(r randomizer) {
 			case slices.ContainsFunc(assigned(displaced[s.intent.key()]), stillHas):
 			case slices.Contains(assigned(s), a):
 				w.covered["returned after an undo"]++
-			case o.couldReturn(s, a):
+			case o.couldReturn(s, a), o.wasOvertaken(s, a, before, displaced):
 				w.fail("the undo leaves %s with %v instead of %s", s.intent.key(), assigned(s), a)
 			}
 		}
@@ -78,13 +93,28 @@ func (o *oracle) couldReturn(s svc, a netip.Addr) bool {
 	return o.withinQuota(s.intent.ns, a, allServices) && o.compatible(s, a, allServices)
 }
 
+// wasOvertaken reports whether a single-stack Service could have returned to a, but another one got it that has had it
+// in none of the earlier states.
+func (o *oracle) wasOvertaken(s svc, a netip.Addr, earlier ...map[string]svc) bool {
+	eligible := !s.intent.deleting && len(s.intent.wantedFamilies()) == 1 && o.eligibleUnreserved(s.intent, a)
+	reserved := o.holder(a) != nil || slices.ContainsFunc(assigned(s), func(b netip.Addr) bool { return o.holder(b) != nil })
+	if !eligible || reserved || !o.withinQuota(s.intent.ns, a, allServices) {
+		return false
+	}
+	hadIt := func(t svc) bool {
+		has := func(state map[string]svc) bool { return slices.Contains(assigned(state[t.intent.key()]), a) }
+		return o.planAssigns(t, a) && slices.ContainsFunc(earlier, has)
+	}
+	return !o.free(a) && !slices.ContainsFunc(o.servicesByAge, hadIt)
+}
+
 func TestModelDetectsMissingUndo(t *testing.T) {
 	t.Parallel()
 	_, bad := findFailure(mutations{forgetDisplaced: true}, 1, 500, coverage{})
 	if bad == nil {
 		t.Fatal("all histories pass, although displaced Services are not remembered")
 	}
-	if !strings.Contains(bad.err.Error(), "the undo leaves") {
+	if text := bad.err.Error(); !strings.Contains(text, "the undo leaves") && !strings.Contains(text, "may need back") {
 		t.Errorf("failed for another reason: %v", bad.err)
 	}
 }

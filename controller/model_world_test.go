@@ -36,7 +36,9 @@ type mutations struct {
 	ignoreReservationStatus    bool
 	forgetDeleted              bool // deleted Services are not remembered
 	skipPersistDeleted         bool // deleted Services are not stored for the next leader
-	forgetDisplaced            bool // displaced Services are not remembered
+	forgetDisplaced            bool // the IPs that plans clear are not remembered
+	skipGrace                  bool // each revocation takes effect at once
+	skipConfirmation           bool // a revocation takes effect on a stale cache
 }
 
 // weight is the relative frequency of an operation.
@@ -92,10 +94,15 @@ type world struct {
 	persisted map[string]deletion   // by the last leader, for the next one
 
 	displacements map[string]displacement // by Service
+
+	timeline []moment
+	plans    int // made so far
+	givenUp  map[netip.Addr]givenUp
 }
 
 func newWorld(m mutations) *world {
 	w := &world{mutations: m, covered: coverage{}, deleted: map[string]*svcIntent{}}
+	w.givenUp = map[netip.Addr]givenUp{}
 	w.journals = map[string]*corev1.ConfigMap{}
 	w.patchedFrom = map[string]*view{}
 	w.assignedFrom = map[string]*view{}
@@ -187,6 +194,7 @@ func (w *world) apply(o op) {
 			w.replicas[i].leading = i == w.leader
 		}
 	}
+	w.recordMoment()
 }
 
 // deliverEvents delivers some watch events of one kind to one replica.
@@ -320,6 +328,10 @@ func (w *world) convergeOnce(r randomizer) int {
 		x.write(w, r.IntN(1<<16), delivered)
 	}
 	if x.deposed {
+		busy++
+	}
+	if due := x.revocations.NextDue(w.now); due.After(w.now) {
+		w.now = due
 		busy++
 	}
 	return busy

@@ -21,8 +21,7 @@ type Options struct {
 	// SpeakerSecretsRole names the Role that lets speakers read the Secrets with the passwords of BGP peers. The
 	// controller maintains its rules. If the name is empty, it maintains none.
 	SpeakerSecretsRole string
-	// RememberAddresses is how long a deleted Service gets the same IPs back if it is created again, unless another
-	// Service needs them. 0 turns this off.
+	// RememberAddresses is how long the IPs that a Service gives up are remembered for it. 0 turns this off.
 	RememberAddresses time.Duration
 	// DeadNodes turns on marking the Pods of dead nodes not ready, if they back a Service that Herald serves. That
 	// takes them out of service sooner than Kubernetes would. A node is dead only if speakers report it unreachable and

@@ -18,9 +18,11 @@ import (
 const pollInterval = 15 * time.Second
 
 // allocationKinds are the kinds that the assignment of IPs depends on. Each needs an entry in kube.ControllerSelection.
-func allocationKinds() []client.Object {
+func allocationKinds() []client.Object { return append(allocationConfigKinds(), &corev1.Service{}) }
+
+// allocationConfigKinds are the allocationKinds other than Services.
+func allocationConfigKinds() []client.Object {
 	kinds := []client.Object{
-		&corev1.Service{},
 		&corev1.Node{},
 		&corev1.Namespace{},
 		&corev1.ResourceQuota{},

@@ -248,7 +248,7 @@ controller:
   replicas: 2
   # -- Log level: all, debug, info, warn, error or none.
   logLevel: info
-  # -- How long a Service can get its old IPs back after a deletion or a pool edit. `0s` disables this.
+  # -- How long the IPs that a Service gives up are remembered for it. `0s` disables this.
   rememberAddresses: 10m
   # -- Mark backend Pods on dead nodes not ready (docs/failures.md#pods-of-dead-nodes).
   deadNodes: true

@@ -32,6 +32,7 @@ func (v *View) FormerIPHints() map[model.ServiceKey]string {
 		if !exists || len(svc.Request.Addresses) > 0 { // a Service that requests IPs has chosen them
 			continue
 		}
+		former.Addresses = former.Lost()
 		if way := v.wayBack(svc, former); !slices.Equal(way.ips, svc.Assigned) {
 			ways[svc.Key] = way
 		}
@@ -111,7 +112,7 @@ func (w wayBack) hint(key model.ServiceKey) string {
 func (v *View) FormerIPs(svc *model.Service) (ips []netip.Addr) {
 	for _, former := range v.Snapshot.Remembered {
 		if former.Key == svc.Key && former.Displaced {
-			ips = slices.Clone(former.Addresses)
+			ips = slices.Clone(former.Lost())
 		}
 	}
 	return slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })

@@ -21,13 +21,13 @@ import (
 )
 
 // buildSnapshot returns the input for planning IP assignments and announcements, and the problems of invalid objects.
-// Remembered are the former IPs of Services that were deleted or, if Displaced, lost them to an edit.
 func buildSnapshot(c *cluster.State) (model.Snapshot, []snapshot.Problem) {
 	s, problems := snapshot.Build(c.Objects, c.SnapshotOptions())
 	for _, m := range c.Remembered {
 		s.Remembered = append(s.Remembered, model.Remembered{
 			Key:       model.ServiceKey{Namespace: m.Namespace, Name: m.Name},
 			Addresses: m.Addresses,
+			Released:  m.Released,
 			Displaced: m.Displaced,
 			Freed:     m.Until.Time, // later than the real time, but in the same order
 		})

@@ -53,7 +53,7 @@ func (w *Writer) commit(ctx context.Context, writes []status.Write) error {
 	case changesIPs:
 		w.count("ConfigMap", resultError) // those writes fail with err, and so it is logged
 	case err != nil && !errors.Is(err, journal.ErrLost):
-		w.log.Error("cannot store the IPs of deleted Services; trying again later", telemetry.KeyError, err)
+		w.log.Error("cannot store the former IPs of Services; trying again later", telemetry.KeyError, err)
 	}
 	return err
 }

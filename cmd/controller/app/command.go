@@ -42,7 +42,7 @@ func New(version string) *cobra.Command {
 	f.StringVar(&o.SpeakerSecretsRole, "speaker-secrets-role", "",
 		"name of the Role that the controller updates so that speakers can read BGP passwords (default: none)")
 	f.DurationVar(&o.RememberAddresses, "remember-addresses", 10*time.Minute,
-		"how long a Service can get its IPs back after a deletion or a pool edit; 0 disables")
+		"how long the IPs that a Service gives up are remembered for it; 0 disables")
 	f.BoolVar(&o.DeadNodes, "dead-nodes", false,
 		"mark LoadBalancer Services' Pods on dead nodes as not ready; requires permission to patch pods/status")
 	f.StringVar(&o.ChartObjects, "chart-objects", "",

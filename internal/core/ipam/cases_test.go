@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -143,6 +144,7 @@ func checkConverged(t *testing.T, plan func(model.Snapshot) ipam.Result, snap mo
 
 // after is the snapshot that follows when a plan has been written.
 func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
+	snap.Remembered = append(slices.Clone(snap.Remembered), givenUp(snap, r, latest())...)
 	snap.Services = slices.Clone(snap.Services)
 	for i := range snap.Services {
 		svc := &snap.Services[i]
@@ -176,6 +178,20 @@ func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
 	return snap
 }
 
+// givenUp returns a memo for each Service that a plan takes IPs from.
+func givenUp(snap model.Snapshot, r ipam.Result, now time.Time) (memos []model.Remembered) {
+	for i := range snap.Services {
+		memo := model.Remembered{Key: snap.Services[i].Key, Freed: now}
+		for _, c := range r.GivenUp(&snap.Services[i]) {
+			memo.Addresses = append(memo.Addresses, c.Address)
+		}
+		if len(memo.Addresses) > 0 {
+			memos = append(memos, memo)
+		}
+	}
+	return memos
+}
+
 // exact compares addresses by value, and treats nil and empty as equal.
 var exact = []cmp.Option{cmpopts.EquateComparable(netip.Addr{}), cmpopts.EquateEmpty()}
 
@@ -198,7 +214,11 @@ func format(r ipam.Result) string {
 			fmt.Fprintf(&b, "  + %s\n", a)
 		}
 		for _, c := range d.Cleared {
-			fmt.Fprintf(&b, "  - %s: %s\n", c.Address, c.Why)
+			urgency := ""
+			if c.Urgent {
+				urgency = " (urgent)"
+			}
+			fmt.Fprintf(&b, "  - %s%s: %s\n", c.Address, urgency, c.Why)
 		}
 	}
 	formatReservations(&b, r)

@@ -29,16 +29,15 @@ func (svc *service) finders(families ...model.Family) []finder {
 }
 
 // choose is the second pass for one Service: it allocates the IPs that svc lacks. The first pass has decided which IPs
-// it keeps. An untouched Service gets none: there are no pools, or another load balancer handles it.
+// it keeps.
 //
 // With RequireDualStack, a Service without any IP gets both or none. One that has an IP keeps it
 // while it waits for the other.
 func (p *planner) choose(svc *service) {
-	missing := svc.missing()
-	getsNothingNew := svc.request.refused() || svc.untouched || svc.spec.Deleting
-	if len(missing) == 0 || getsNothingNew {
+	if !svc.needsIP() {
 		return
 	}
+	missing := svc.missing()
 	first, second := p.findBest(svc, missing)
 	switch {
 	case second.valid():
@@ -138,7 +137,7 @@ type reservedRank int
 
 const (
 	lastUsedBySelf  reservedRank = iota // according to the reservation's status
-	previousIP                          // see planner.previousIPs
+	previousIP                          // see former.go
 	shareable                           // Services with the same sharing key have it
 	neverUsed                           // no Service of the reservation has had it
 	lastUsedByOther                     // that Service may come back for it
@@ -148,7 +147,7 @@ func (p *planner) rankReserved(svc *service, reserved *reservedIP) reservedRank 
 	switch {
 	case slices.Contains(reserved.lastUsers, svc.spec.Key.Name):
 		return lastUsedBySelf
-	case slices.Contains(p.previousIPs[svc.spec.Key], reserved.ip):
+	case p.isFormerIP(svc, reserved.ip):
 		return previousIP
 	case p.ledger.slots[reserved.ip] != nil:
 		return shareable
@@ -158,9 +157,9 @@ func (p *planner) rankReserved(svc *service, reserved *reservedIP) reservedRank 
 	return lastUsedByOther
 }
 
-// findPrevious finds an IP that svc had before it was deleted, or displaced.
+// findPrevious finds an IP that svc has given up.
 func (p *planner) findPrevious(svc *service, f model.Family) allocation {
-	for _, ip := range p.previousIPs[svc.spec.Key] {
+	for _, ip := range p.former[svc.spec.Key].ips {
 		if model.FamilyOf(ip) != f || p.ledger.reserved[ip] != nil {
 			continue
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// A deleted, displaced or restored Service has a claim on its former IPs. Other Services get a claimed IP only if the
-// pool has nothing else, and then the one that has been free for longest: its Service is the least likely to come back,
-// and its clients are the most likely to have given up.
+// A Service has a claim on the IPs that it has given up (former.go), or had before a restore (restore.go). Other
+// Services get a claimed IP only if the pool has nothing else, and then the one that has been free for longest: its
+// Service is the least likely to come back, and its clients are the most likely to have given up.
 
 // claim notes that a Service may come back for ip, which has been free since the given time. Of several claims on one
 // IP, the latest counts.

@@ -8,11 +8,12 @@
 //	keep:   which assigned IPs does the configuration still allow?
 //	choose: which Service lacks an IP, and what is the lowest eligible one?
 //
-// Between the two passes, IPReservations get their IPs (reserve.go), and then the Services that were restored from a
-// backup (restore.go).
+// Between the two passes, IPReservations get their IPs (reserve.go), then the Services that return to a former IP
+// (former.go), and then those that were restored from a backup (restore.go).
 //
-// Only the first pass takes IPs away. A freed IP can therefore go to the oldest waiting Service in the same plan, and
-// planning again on the result changes nothing.
+// Only the first pass takes IPs away. A freed IP can therefore go to a waiting Service in the same plan, and planning
+// again on the result, with the cleared IPs remembered, changes nothing. A plan is the final state: it is the
+// controller that waits before it revokes an IP.
 //
 // Pools are never enumerated. The cost depends on the number of IPs in use, so a /64 costs no more than a /28.
 //
@@ -23,9 +24,9 @@
 //	admits     a pool or reservation admits a Service if its selectors or lists of names match the Service
 //	frozen     a frozen pool, such as an invalid one, allocates no new IPs, but Services keep those that they have
 //	occupied   an occupied IP lies in a pool but is used by something else, such as a node
-//	displaced  a displaced Service lost an IP to a pool edit or a sharing conflict, and prefers it if it needs one
+//	displaced  a displaced Service lost an IP to a pool edit or a sharing conflict, not at its own request
 //	restored   a restored Service was recreated from a backup, and has its former IPs only in an annotation
-//	claimed    a deleted, displaced or restored Service may come back for a claimed IP, so others get it last
+//	claimed    a Service that had a claimed IP may come back for it, so others get it last
 //	slot       an IP or pending DHCP lease, together with the Services that share it
 //
 // # When a Service keeps its IP
@@ -39,8 +40,8 @@
 // unknown, invalid or does not admit the Service, the IP is in no pool or of the wrong family. The Service then keeps
 // what it has, and its reason says what is wrong with the request.
 //
-// A request that can be met in principle takes effect immediately: the Service gives up what it no longer requests,
-// even if it then has to wait. So two Services can swap their IPs.
+// If a request can be met in principle, the Service gives up what it no longer requests, even if it then has to wait.
+// So two Services can swap their IPs.
 //
 // # Several IPs
 //
@@ -165,8 +166,11 @@ type Cleared struct {
 	Address netip.Addr
 	Why     string // one clause for the event, e.g. `no pool contains it`
 	// Displaced means that the Service has not asked to give the IP up: the pools no longer allow it, or an edit,
-	// such as the removal of its sharing key, has made it unable to share it. The caller should remember the IP.
+	// such as the removal of its sharing key, has made it unable to share it.
 	Displaced bool `json:",omitempty"`
+	// Urgent means that the Service intercepts traffic that is meant for another Service, a node or the API server,
+	// for as long as it has the IP.
+	Urgent bool `json:",omitempty"`
 }
 
 // Usage counts the IPs of one pool. Numbers that do not fit into an int64 are math.MaxInt64. A frozen pool may have

@@ -23,7 +23,7 @@ import (
 // IP or be announced from other nodes as a result, and no message may reveal a sharing key.
 func TestEditsDoNotAffectOtherServices(t *testing.T) {
 	t.Parallel()
-	first := uint64(time.Now().UnixNano())
+	first := uint64(1)
 	n := 4 * *clusters
 	if testing.Short() {
 		n = 1 + n/25

@@ -64,6 +64,27 @@ func (p *planner) keepAll() {
 			}
 		}
 	}
+	for i := range p.services {
+		svc := &p.services[i]
+		for j := range svc.cleared {
+			svc.cleared[j].Urgent = p.intercepts(svc, svc.cleared[j].Address)
+		}
+	}
+}
+
+// intercepts reports whether svc, which loses ip, receives traffic on it that is meant for the IP's rightful user.
+func (p *planner) intercepts(svc *service, ip netip.Addr) bool {
+	if s := p.ledger.slots[ip]; s != nil && s.usesPortOf(svc) {
+		return true
+	}
+	pl := cmp.Or(p.pools.poolOf(ip), p.pools.frozenPoolOf(ip))
+	if pl == nil {
+		return false
+	}
+	if o := pl.occupant(ip); o != nil {
+		return svc.yieldsTo(o, ip)
+	}
+	return pl.whyNodeNeedsPort(svc, ip) != ""
 }
 
 // compareRecords finds the Services whose status has an IP that Herald has since assigned to another Service, and marks
@@ -110,7 +131,7 @@ func (p *planner) keep(svc *service) {
 		}
 		if s := p.ledger.slots[ip]; why == "" && s != nil {
 			why = s.whyEvicted(svc)
-			displaced = displaced || svc.edited
+			displaced = true
 		}
 		if why != "" {
 			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why), Displaced: displaced})
@@ -122,7 +143,7 @@ func (p *planner) keep(svc *service) {
 
 // leftRequestedPool reports whether an IP that svc got from its requested pool now belongs to a different pool, for
 // example because an administrator moved the range. The loss of that IP is then due to the pools and not to the
-// Service, so the Service counts as displaced: it prefers that IP if it needs one again.
+// Service, so the Service counts as displaced.
 func (svc *service) leftRequestedPool(now *pool) bool {
 	requested := svc.request.pool
 	return requested != nil && requested != now && slices.Contains(svc.spec.AssignedPools, requested.Name)

@@ -18,11 +18,9 @@ type ledger struct {
 	shared map[sharingKey]*sharedSlots
 
 	reserved map[netip.Addr]*reservedIP
-	// formerUsers are the Services that had an IP until they were deleted or displaced, and may come
-	// back for it.
+	// formerUsers are the Services that have given up an IP, and may come back for it.
 	formerUsers map[netip.Addr][]model.ServiceKey
-	// claimedSince maps the former IPs of deleted, displaced and restored Services to when they became free; see
-	// claims.go.
+	// claimedSince maps the former IPs of Services to when they became free; see claims.go.
 	claimedSince map[netip.Addr]time.Time
 	// listed contains the IPs that Services list in spec.externalIPs without having been assigned them.
 	listed map[netip.Addr]bool

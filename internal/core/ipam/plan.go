@@ -15,10 +15,14 @@ func Plan(s model.Snapshot) Result { return newPlanner(s).plan(&s) }
 
 // plan makes both passes over the snapshot that p was made for.
 func (p *planner) plan(s *model.Snapshot) Result {
-	p.rememberFormerUsers(s.Remembered)
+	for _, memo := range s.Remembered {
+		p.remember(memo)
+	}
 	p.rememberRestored()
 	p.keepAll()
+	p.rememberCleared()
 	p.planReservations(s.Reservations)
+	p.returnFormerIPs()
 	p.restoreAll()
 	for i := range p.services {
 		p.choose(&p.services[i])
@@ -34,8 +38,7 @@ type planner struct {
 	services     []service      // oldest first
 	reservations []*reservation // oldest first
 
-	// previousIPs are the IPs that a Service had before it was deleted, or displaced.
-	previousIPs map[model.ServiceKey][]netip.Addr
+	former map[model.ServiceKey]formerIPs
 }
 
 // service is a Service of the snapshot or a subrequest of one, with what the planner has decided for it so far. A
@@ -98,11 +101,11 @@ func newPlanner(s model.Snapshot) *planner {
 	pools := indexPools(s.Pools, s.Occupied)
 	pools.addAdvertisements(&s)
 	p := &planner{
-		pools:       pools,
-		ledger:      newLedger(pools, len(s.Services)),
-		namespaces:  make(map[string]*namespace, len(s.Namespaces)),
-		services:    make([]service, 0, len(s.Services)),
-		previousIPs: map[model.ServiceKey][]netip.Addr{},
+		pools:      pools,
+		ledger:     newLedger(pools, len(s.Services)),
+		namespaces: make(map[string]*namespace, len(s.Namespaces)),
+		services:   make([]service, 0, len(s.Services)),
+		former:     map[model.ServiceKey]formerIPs{},
 	}
 	p.ledger.hosts = s.Hosts()
 	for _, l := range s.Listings {
@@ -190,21 +193,6 @@ func (p *planner) servedByOtherLB(svc *service) bool {
 		!slices.ContainsFunc(spec.Assigned, inPool)
 }
 
-// rememberFormerUsers records the IPs of deleted and displaced Services, which may come back for them.
-func (p *planner) rememberFormerUsers(remembered []model.Remembered) {
-	for _, r := range remembered {
-		ns := p.namespaceOf(r.Key.Namespace)
-		ns.remembered = append(ns.remembered, r)
-		for _, ip := range r.Addresses {
-			if p.pools.allocatable(ip) {
-				p.previousIPs[r.Key] = append(p.previousIPs[r.Key], ip)
-				p.ledger.formerUsers[ip] = append(p.ledger.formerUsers[ip], r.Key)
-				p.ledger.claim(ip, r.Freed)
-			}
-		}
-	}
-}
-
 // namespaceOf returns the named namespace. If the snapshot lacks it, the result is a placeholder with known unset.
 func (p *planner) namespaceOf(name string) *namespace {
 	ns := p.namespaces[name]
@@ -235,6 +223,13 @@ func (svc *service) missing() []model.Family {
 		}
 	}
 	return out
+}
+
+// needsIP reports whether svc lacks an IP, and may get one. An untouched Service gets none: there are no pools, or
+// another load balancer handles it.
+func (svc *service) needsIP() bool {
+	getsNothingNew := svc.request.refused() || svc.untouched || svc.spec.Deleting
+	return !getsNothingNew && len(svc.missing()) > 0
 }
 
 // bothOrNothing reports whether svc requires dual stack, so that one new IP alone is of no use.

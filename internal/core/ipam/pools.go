@@ -178,7 +178,7 @@ type namespace struct {
 
 	services   []*service            // oldest first; filled only if the cluster has reservations
 	byName     map[string][]*service // index of services; nil until a reservation names a Service
-	remembered []model.Remembered    // Services that were recently deleted or displaced; sorted by key
+	remembered []model.Remembered    // the IPs that its Services have given up
 
 	reservations int64          // number of reservations that are within reservationLimit, or hold an IP
 	selecting    []*reservation // those of them that have selectors, or admit all Services

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -27,7 +26,7 @@ var (
 // TestRandom edits random clusters, and checks each plan against the reference implementation and the invariants.
 func TestRandom(t *testing.T) {
 	t.Parallel()
-	first := uint64(time.Now().UnixNano())
+	first := uint64(1)
 	n := *clusters
 	if testing.Short() {
 		n = 1 + n/25

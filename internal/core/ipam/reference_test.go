@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -72,7 +73,9 @@ func referencePlan(snap model.Snapshot) *reference {
 			d.keep(s)
 		}
 	}
+	d.rememberCleared()
 	d.reserve()
+	d.returnFormerIPs()
 	for _, s := range d.svcs {
 		if !s.Deleting && !s.others {
 			d.assign(s)
@@ -85,6 +88,42 @@ func referencePlan(snap model.Snapshot) *reference {
 		s.code = d.code(s)
 	}
 	return d
+}
+
+// rememberCleared adds a memo for each Service that has lost IPs in this plan, later than all others.
+func (d *reference) rememberCleared() {
+	d.snap.Remembered = slices.Clone(d.snap.Remembered)
+	for _, s := range d.svcs {
+		if len(s.cleared) > 0 && !s.Foreign && !s.Deleting {
+			d.snap.Remembered = append(d.snap.Remembered, model.Remembered{Key: s.Key, Addresses: s.cleared, Freed: latest()})
+		}
+	}
+}
+
+// latest is later than the memos of all tests.
+func latest() time.Time { return time.Unix(1<<36, 0) }
+
+// returnFormerIPs serves the Services first that would get a former IP, and no other Service's. The one that has given
+// up an IP last goes first.
+func (d *reference) returnFormerIPs() {
+	freed := func(s *referenceService) (last time.Time) {
+		for _, m := range d.snap.Remembered {
+			if m.Key == s.Key && m.Freed.After(last) {
+				last = m.Freed
+			}
+		}
+		return last
+	}
+	queue := slices.Clone(d.svcs)
+	slices.SortStableFunc(queue, func(a, b *referenceService) int { return freed(b).Compare(freed(a)) })
+	for _, s := range queue {
+		isOwn := func(o referenceAddress) bool { return slices.Contains(d.formerIPs(s), o.addr) }
+		isOthers := func(o referenceAddress) bool { return !isOwn(o) && d.isRemembered(o.addr) }
+		offer := d.offer(s)
+		if !s.Deleting && !s.others && slices.ContainsFunc(offer, isOwn) && !slices.ContainsFunc(offer, isOthers) {
+			d.assign(s)
+		}
+	}
 }
 
 func (d *reference) pool(name string) *model.Pool {
@@ -310,35 +349,35 @@ func (s *referenceService) lacks() []model.Family {
 	return slices.DeleteFunc(slices.Clone(s.families), func(f model.Family) bool { return s.has[f].addr.IsValid() })
 }
 
-// assign assigns the best available IP to s, together with one of the other family.
 func (d *reference) assign(s *referenceService) {
+	for _, o := range d.offer(s) {
+		s.has[model.FamilyOf(o.addr)] = o
+		d.note(o.addr)
+	}
+}
+
+// offer returns the best available IP for s, together with one of the other family.
+func (d *reference) offer(s *referenceService) []referenceAddress {
 	lacks := s.lacks()
 	if len(lacks) == 0 || d.refusal(s) != "" {
-		return
-	}
-	take := func(list ...referenceAddress) {
-		for _, o := range list {
-			s.has[model.FamilyOf(o.addr)] = o
-			d.note(o.addr)
-		}
+		return nil
 	}
 	offers := d.candidates(s, lacks...)
 	for _, o := range offers {
 		if len(lacks) == 1 {
-			take(o)
-			return
+			return []referenceAddress{o}
 		}
 		s.expects = o
 		others := d.candidates(s, 1-model.FamilyOf(o.addr))
 		s.expects = referenceAddress{}
 		if len(others) > 0 {
-			take(o, others[0])
-			return
+			return []referenceAddress{o, others[0]}
 		}
 	}
 	if len(offers) > 0 && s.FamilyPolicy != model.RequireDualStack {
-		take(offers[0])
+		return offers[:1]
 	}
+	return nil
 }
 
 // candidates lists what s could have of these families, the best first.

@@ -185,15 +185,15 @@ func (p *planner) fillFromServices(r *reservation) {
 			p.fillWith(r, ip6)
 		}
 		for _, ip := range svc.spec.RestoredIPs {
-			if slices.Contains(p.previousIPs[svc.spec.Key], ip) && p.ledger.slots[ip] == nil && r.admits(svc) {
+			if p.isFormerIP(svc, ip) && p.ledger.slots[ip] == nil && r.admits(svc) {
 				p.fillWith(r, ip, svc.spec.Key.Name)
 			}
 		}
 	}
 }
 
-// fillFromFormerUsers fills r with unused IPs that its Services had until they were deleted, or displaced by a pool
-// change. Their labels are not remembered, so they are matched as if they had none.
+// fillFromFormerUsers fills r with unused IPs that its Services have given up. Their labels are not remembered, so
+// they are matched as if they had none.
 func (p *planner) fillFromFormerUsers(r *reservation) {
 	for _, former := range r.ns.remembered {
 		for _, ip := range former.Addresses {

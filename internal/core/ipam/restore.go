@@ -12,7 +12,7 @@ import (
 
 // A backup tool restores Services without their status, and may create Services, pools and IPReservations in any order.
 // The annotations of a restored Service still list its former IPs and their pools. The Service waits for those pools
-// instead of taking an IP from one that happened to be restored earlier, and then chooses before all other Services.
+// instead of taking an IP from one that happened to be restored earlier, and then chooses before new Services do.
 // See docs/development/design.md#report-instead-of-renumbering.
 
 // awaitedRestore explains which pool a restored Service waits for. It returns the zero Reason if there is none.

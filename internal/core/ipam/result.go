@@ -169,17 +169,3 @@ func (r *Result) DecisionOf(key model.ServiceKey) *Decision {
 	i, _ := slices.BinarySearchFunc(r.Services, key, byKey)
 	return &r.Services[i]
 }
-
-// Displaced returns the IPs that a Service loses without having asked for it (Cleared.Displaced). It returns nil if
-// the Service is being deleted, or if another controller may have written any of its IPs (Foreign).
-func (r *Result) Displaced(svc *model.Service) (ips []netip.Addr) {
-	if svc.Foreign || svc.Deleting {
-		return nil
-	}
-	for _, c := range r.DecisionOf(svc.Key).Cleared {
-		if c.Displaced {
-			ips = append(ips, c.Address)
-		}
-	}
-	return ips
-}

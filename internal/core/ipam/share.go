@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -50,6 +51,20 @@ func (s *slot) keyOrPortConflict(svc *service) conflict {
 		}
 	}
 	return conflict{}
+}
+
+// usesPortOf reports whether a user of the slot has one of the ports of svc, whatever their sharing keys.
+func (s *slot) usesPortOf(svc *service) bool {
+	if s.key != "" {
+		return slices.ContainsFunc(svc.spec.Ports, func(port model.Port) bool { return s.ports[port] != nil })
+	}
+	ports := make(map[model.Port]bool, len(svc.spec.Ports))
+	for _, port := range svc.spec.Ports {
+		ports[port] = true
+	}
+	return slices.ContainsFunc(s.users, func(user *service) bool {
+		return slices.ContainsFunc(user.spec.Ports, func(port model.Port) bool { return ports[port] })
+	})
 }
 
 // conflict checks all rules of sharing: those of keyOrPortConflict, and that svc does not change how the slot's users

@@ -7,21 +7,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// planRemembering applies a plan, and remembers the Services that it displaces, as the controller does.
+// planRemembering applies a plan, and remembers the IPs that it clears, as the controller does.
 func (c *cluster) planRemembering() ipam.Result {
 	snap := c.snapshot()
 	r := ipam.Plan(snap)
-	for i := range snap.Services {
-		svc := &snap.Services[i]
-		if ips := r.Displaced(svc); len(ips) > 0 {
-			c.remembered = append(c.remembered, model.Remembered{Key: svc.Key, Addresses: ips, Displaced: true})
-		}
-	}
+	c.clock++
+	c.remembered = append(c.remembered, givenUp(snap, r, time.Unix(int64(c.clock), 0))...)
 	c.assign(r)
 	return r
 }
@@ -65,7 +62,33 @@ func TestUndo(t *testing.T) {
 		},
 		"requested by another": {
 			[]string{web, typo + "service shop/old ask=192.0.2.5 born=0", right},
-			"old [192.0.2.5], web [192.0.2.0]",
+			"old [], " + back,
+		},
+		"requested by its previous user": {
+			[]string{
+				"service shop/old has=192.0.2.5 from=a born=0\nservice shop/web ask=192.0.2.5",
+				"service shop/old ask=192.0.2.6", "service shop/old ask=192.0.2.5", typo, right,
+			},
+			"old [], " + back,
+		},
+		"handed over": {
+			[]string{web + "\nservice shop/new ask=192.0.2.5", "service shop/web ask=192.0.2.6"},
+			"new [192.0.2.5], web [192.0.2.6]",
+		},
+		"swapped": {
+			[]string{web + "\nservice shop/api has=192.0.2.6 from=a", "service shop/web ask=192.0.2.6", "service shop/api ask=192.0.2.5"},
+			"api [192.0.2.5], web [192.0.2.6]",
+		},
+		"renumbered, with a newcomer in the same plan": {
+			[]string{"service shop/web has=192.0.2.0 from=a", "service shop/web ask=192.0.2.6\nservice shop/new"},
+			"new [192.0.2.1], web [192.0.2.6]",
+		},
+		"mistaken request": {
+			[]string{
+				"service shop/web has=192.0.2.0 from=a\nservice shop/api has=192.0.2.1 from=a",
+				"service shop/web ask=192.0.2.1", "service shop/new", "service shop/web",
+			},
+			"api [192.0.2.1], new [192.0.2.2], web [192.0.2.0]",
 		},
 		"forgotten":  {[]string{spare + web, "delete pool a", right + "forget shop/web"}, stays},
 		"over quota": {[]string{spare + web, "delete pool a", "pool a 192.0.2.0/29 quota=*:0:0"}, stays},

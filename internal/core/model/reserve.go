@@ -114,11 +114,20 @@ func (r *Reservation) Admits(name string, labels map[string]string) bool {
 // Remembered lists the former IPs of a Service. The Service prefers them the next time that it needs an IP, but never
 // gives up a working IP for them.
 type Remembered struct {
-	Key       ServiceKey
+	Key ServiceKey
+	// Addresses are in the order of preference: first those that the Service has lost, from the earliest on, and then
+	// those that it has released, from the latest on.
 	Addresses []netip.Addr
-	// Displaced means that the Service was not deleted, but lost the IPs to edits. Addresses then lists the IPs in
-	// the order in which they were lost.
+	// Released is how many of the Addresses the Service has given up at its own request.
+	Released int `json:",omitempty"`
+	// Displaced means that the Service has lost the others to edits, not by being deleted.
 	Displaced bool `json:",omitempty"`
-	// Freed is when the Service lost the last of the IPs. It is not stored, because it follows from the expiry time.
+	// Freed is when the Service gave up the last of the IPs. It is not stored, because it follows from the expiry time.
 	Freed time.Time `json:"-"`
+}
+
+// Lost returns the IPs that the Service has not released at its own request.
+func (r *Remembered) Lost() []netip.Addr {
+	n := min(max(len(r.Addresses)-r.Released, 0), len(r.Addresses)) // anyone may have edited a stored memo
+	return r.Addresses[:n:n]
 }

@@ -165,8 +165,7 @@ func (r *reader) filterServices(also model.ServiceKey) {
 	}
 }
 
-// readJournal reads the ConfigMap with the IPs that the controller keeps for deleted Services, and for displaced ones,
-// which lost their IPs to an edit.
+// readJournal reads the ConfigMap with the former IPs that the controller remembers for Services.
 func (r *reader) readJournal() {
 	c := r.state
 	var stored corev1.ConfigMap
@@ -174,19 +173,14 @@ func (r *reader) readJournal() {
 		"Services") {
 		return
 	}
-	// An entry that has expired, or whose deleted Service is back and has an IP, stays in the journal until the next
-	// write. The controller ignores it.
-	hasIP := map[model.ServiceKey]bool{}
-	for _, s := range c.Services {
-		hasIP[KeyOf(s)] = len(s.Status.LoadBalancer.Ingress) > 0
-	}
 	for _, m := range journal.Memos(&stored) {
-		if m.Until.After(c.Taken.Time) && (m.Displaced || !hasIP[m.Key]) {
+		if m.Until.After(c.Taken.Time) { // an expired entry stays in the journal until its next write
 			c.Remembered = append(c.Remembered, RememberedService{
 				Namespace: m.Key.Namespace,
 				Name:      m.Key.Name,
 				Addresses: m.Addresses,
 				Until:     metav1.NewTime(m.Until),
+				Released:  m.Released,
 				Displaced: m.Displaced,
 			})
 		}

@@ -126,7 +126,8 @@ func TestDumpOmitsSecrets(t *testing.T) {
 	for _, m := range c.Remembered {
 		kept = append(kept, fmt.Sprintf("%s/%s %v", m.Namespace, m.Name, m.Addresses))
 	}
-	if diff := cmp.Diff([]string{"bank/vault [192.0.2.8]", "shop/mail [192.0.2.9 2001:db8::9]"}, kept); diff != "" {
+	want := []string{"bank/vault [192.0.2.8]", "shop/mail [192.0.2.9 2001:db8::9]", "shop/web [192.0.2.4]"}
+	if diff := cmp.Diff(want, kept); diff != "" {
 		t.Errorf("remembered (-want +got):\n%s", diff)
 	}
 	if c.Peers[0].Name != "other" || c.Peers[0].Spec.Password != "" || c.Peers[1].Spec.Password == "" {

@@ -52,7 +52,7 @@ type State struct {
 	// have the form "Kind namespace/name".
 	DecodeErrors map[string]api.DecodeErrors `json:"decodeErrors,omitempty"`
 
-	// Remembered are the deleted or displaced Services that can get their IPs back.
+	// Remembered are the Services that can get former IPs back.
 	Remembered []RememberedService `json:"remembered,omitempty"`
 
 	// Taken is the time of the snapshot. It must stay the last field: a dump that lacks it was cut off.
@@ -64,13 +64,15 @@ func (c *State) SnapshotOptions() snapshot.Options {
 	return snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
 }
 
-// RememberedService is a deleted or displaced Service, with the IPs that the controller keeps for it until a deadline.
+// RememberedService is a Service with the former IPs that the controller remembers for it until a deadline.
 type RememberedService struct {
 	Namespace string       `json:"namespace"`
 	Name      string       `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
 	Until     metav1.Time  `json:"until"`
-	// Displaced means that an edit of a pool, or a sharing conflict, took the IPs away.
+	// Released is how many of the Addresses, at the end, the Service has given up at its own request.
+	Released int `json:"released,omitempty"`
+	// Displaced means that an edit of a pool, or a sharing conflict, took the others away.
 	Displaced bool `json:"displaced,omitempty"`
 }
 

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/heraldlb/herald/api"
@@ -28,7 +29,7 @@ import (
 
 // maxReconciles bounds the reconciles after one edit. The controller needs several, because it hands an IP to another
 // Service only after it has seen it released.
-const maxReconciles = 10
+const maxReconciles = 20
 
 // forever is how long a simulation remembers former IPs. It exceeds the time that the controller's memos have left.
 const forever = 365 * 24 * time.Hour
@@ -54,7 +55,7 @@ func newSimulation(c *cluster.State) *simulation {
 	var store memos
 	for _, m := range c.Remembered {
 		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
-		remembered := model.Remembered{Key: key, Addresses: m.Addresses, Displaced: m.Displaced}
+		remembered := model.Remembered{Key: key, Addresses: m.Addresses, Released: m.Released, Displaced: m.Displaced}
 		store = append(store, journal.Memo{Remembered: remembered, Until: m.Until.Time})
 	}
 	return &simulation{state: *c, memory: memory.New(forever, store), losses: map[model.ServiceKey]loss{}}
@@ -157,15 +158,15 @@ func (s *simulation) settle(after *manifest.Edit) *Outcome {
 		now := s.state.Taken.Add(time.Duration(s.steps) * time.Millisecond) // a faster clock would let memos expire
 		snap.Remembered = s.memory.Update(s.state.Services, now)
 		plan := dynamic.Plan(snap).Result
-		s.memory.Follow(snap.Services, &plan, now)
-		s.noteLosses(&plan, after)
 		options := status.ControllerOptions{
 			Namespace: s.state.Namespace,
 			Now:       s.tick(),
 			Pools:     snap.Pools,
 			Accepted:  accepted,
 		}
-		next, changed := status.Preview(s.state.Objects, plan, problems, options)
+		next, changed, held := status.Preview(s.state.Objects, plan, problems, options)
+		s.memory.Follow(snap.Services, &plan, held, now)
+		s.noteLosses(&plan, held, after)
 		if !changed || reconciles == maxReconciles {
 			return &Outcome{pools: s.state.Pools, snapshot: snap, problems: problems, plan: plan}
 		}
@@ -173,10 +174,10 @@ func (s *simulation) settle(after *manifest.Edit) *Outcome {
 	}
 }
 
-func (s *simulation) noteLosses(plan *ipam.Result, after *manifest.Edit) {
+func (s *simulation) noteLosses(plan *ipam.Result, held sets.Set[model.ServiceKey], after *manifest.Edit) {
 	for i := range plan.Services {
 		d := &plan.Services[i]
-		if _, noted := s.losses[d.Key]; !noted && len(d.Cleared) > 0 {
+		if _, noted := s.losses[d.Key]; !noted && len(d.Cleared) > 0 && !held.Has(d.Key) {
 			s.losses[d.Key] = loss{Cleared: d.Cleared[0], after: after}
 		}
 	}

@@ -90,8 +90,7 @@ func merge(old, added []Entry) []Entry {
 	return merged
 }
 
-// Memo records the IPs of a Service that was deleted, or that lost them to an edit. The Service can get them back
-// before Until.
+// Memo records the IPs that a Service has given up. The Service can get them back before Until.
 type Memo struct {
 	model.Remembered
 	Until time.Time

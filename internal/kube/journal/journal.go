@@ -18,8 +18,8 @@
 // This costs one request for each reconcile that assigns IPs, and none in a converged cluster. See
 // docs/development/design.md#the-allocation-journal.
 //
-// The ConfigMap also carries memos from one leader to the next: the IPs of Services that were recently deleted, or that
-// lost them to an edit. See SetRemembered.
+// The ConfigMap also carries memos from one leader to the next: the IPs that Services have recently given up. See
+// SetRemembered.
 package journal
 
 import (

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package memory remembers the IPs that Services have lost, so that they can get them back. The controller uses it, and
-// heraldctl diff predicts with it.
+// Package memory remembers the IPs that Services have given up, so that they can get them back. The controller uses it,
+// and heraldctl diff predicts with it.
 package memory
 
 import (
 	"maps"
-	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -31,9 +32,9 @@ type Store interface {
 	SetRemembered([]journal.Memo)
 }
 
-// Memory remembers former IPs for a while: those of deleted Services, in case they are created again, and those that an
-// edit has taken away, in case it is undone. A Service prefers these IPs the next time that it needs one, but
-// never gives up a working IP for them. Expired memos stay in the store until its next write.
+// Memory remembers every IP that a Service gives up for a while: in case the Service is created again or an edit is
+// undone, and because clients may still use the IP. The store follows each change, except that expired memos stay in it
+// until its next write.
 type Memory struct {
 	// window is how long IPs are remembered. If it is 0, nothing is.
 	window time.Duration
@@ -53,7 +54,7 @@ func New(window time.Duration, store Store) *Memory {
 	return &Memory{window: window, store: store}
 }
 
-// Track notes which Services were deleted since the previous call, and returns all that is remembered.
+// Track notes which Services were deleted or have got an IP since the previous call, and returns all that is remembered.
 func (m *Memory) Track(services snapshot.Table[*corev1.Service], now time.Time) model.Memos {
 	if m.window <= 0 {
 		return model.Memos{}
@@ -62,17 +63,17 @@ func (m *Memory) Track(services snapshot.Table[*corev1.Service], now time.Time) 
 		m.load()
 	}
 	m.removeExpired(now)
-	added := false
+	before := m.memos
 	for c := range services.Since(m.services) {
-		if c.Before != nil && isGone(c.Before, c.After) && m.addDeleted(c.Before, now) {
-			added = true
+		if c.Before != nil && isGone(c.Before, c.After) {
+			m.addDeleted(c.Before, now)
 		}
 		if c.After != nil {
-			m.removeRecreated(c.After)
+			m.dropObsolete(c.Before, c.After)
 		}
 	}
 	m.services = services
-	if added {
+	if m.memos != before {
 		m.save()
 	}
 	return m.memos
@@ -149,37 +150,32 @@ func (m *Memory) add(memo model.Remembered, now time.Time) {
 	m.put(&memo)
 }
 
-// Follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after Track
-// and before the plan is applied, so that the memos are stored before the IPs are revoked.
-func (m *Memory) Follow(services []model.Service, plan *ipam.Result, now time.Time) {
+// Follow notes the IPs that a plan takes from Services, except from those whose revocations are held back. Call it after
+// Track and before the plan is applied, so that the memos are stored before the IPs are revoked.
+func (m *Memory) Follow(services []model.Service, plan *ipam.Result, held sets.Set[model.ServiceKey], now time.Time) {
 	clearsIPs := func(d ipam.Decision) bool { return len(d.Cleared) > 0 }
 	if m.window <= 0 || !slices.ContainsFunc(plan.Services, clearsIPs) {
 		return
 	}
-	added := false
+	before := m.memos
 	for i := range services {
 		svc := &services[i]
-		for _, ip := range plan.Displaced(svc) {
-			m.addDisplaced(svc.Key, ip, now)
-			added = true
+		if held.Has(svc.Key) {
+			continue
+		}
+		for _, c := range plan.GivenUp(svc) {
+			h := m.historyOf(svc.Key)
+			if c.Displaced {
+				h.displace(c.Address)
+			} else {
+				h.release(c.Address)
+			}
+			m.add(h.remembered(), now)
 		}
 	}
-	if added {
+	if m.memos != before {
 		m.save()
 	}
-}
-
-// addDisplaced appends an IP to the memo of a Service. Earlier IPs stay in front, so that the Service prefers its
-// original IP even after two mistyped ranges in a row.
-func (m *Memory) addDisplaced(key model.ServiceKey, ip netip.Addr, now time.Time) {
-	var ips []netip.Addr
-	if earlier := m.memos.Get(key); earlier != nil {
-		ips = slices.Clone(earlier.Addresses)
-	}
-	if len(ips) < model.MaxRequestedIPs && !slices.Contains(ips, ip) {
-		ips = append(ips, ip)
-	}
-	m.add(model.Remembered{Key: key, Addresses: ips, Displaced: true}, now)
 }
 
 // isGone reports whether a Service was deleted, or has changed its type. after may be nil, or a recreated Service.
@@ -187,27 +183,51 @@ func isGone(before, after *corev1.Service) bool {
 	return after == nil || after.UID != before.UID || after.Spec.Type != before.Spec.Type
 }
 
-// addDeleted adds a memo for a Service that is gone, and reports whether it had any IPs to remember.
-func (m *Memory) addDeleted(svc *corev1.Service, now time.Time) bool {
-	ips := snapshot.Assigned(svc)
-	if len(ips) == 0 {
-		return false
+// addDeleted remembers the IPs of a Service that is gone.
+func (m *Memory) addDeleted(svc *corev1.Service, now time.Time) {
+	if ips := snapshot.Assigned(svc); len(ips) > 0 {
+		h := m.historyOf(snapshot.NameOf(svc))
+		h.delete(ips)
+		m.add(h.remembered(), now)
 	}
-	key := snapshot.NameOf(svc)
-	if earlier := m.memos.Get(key); earlier != nil && earlier.Displaced {
-		// Users recreate a Service to get back what an edit took, so those IPs stay in front.
-		ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(earlier.Addresses, ip) })
-		ips = slices.Concat(earlier.Addresses, ips)
-	}
-	m.add(model.Remembered{Key: key, Addresses: ips}, now)
-	return true
 }
 
-// removeRecreated removes the memo of a deleted Service if it exists and has an IP again.
-func (m *Memory) removeRecreated(svc *corev1.Service) {
-	key := snapshot.NameOf(svc)
-	if memo := m.memos.Get(key); memo != nil && !memo.Displaced && len(svc.Status.LoadBalancer.Ingress) > 0 {
-		m.memos = m.memos.With(key, nil)
+// dropObsolete updates the memo of a Service that has got IPs. before is nil if the Service is new to this leader. An IP
+// that it has then stays in the memo, because the previous leader's revocation may still be in flight.
+func (m *Memory) dropObsolete(before, after *corev1.Service) {
+	earlier := m.memos.Get(snapshot.NameOf(after))
+	if earlier == nil {
+		return
+	}
+	h := m.historyOf(earlier.Key)
+	recreated := len(h.lost) > 0 && !h.displaced
+	for _, ip := range snapshot.Assigned(after) {
+		if recreated || (before != nil && !slices.Contains(snapshot.Assigned(before), ip)) {
+			h.gain(ip)
+		}
+	}
+	updated := h.remembered()
+	updated.Freed = earlier.Freed
+	switch {
+	case len(updated.Addresses) == 0:
+		m.memos = m.memos.With(earlier.Key, nil)
+	case !reflect.DeepEqual(&updated, earlier):
+		m.put(&updated)
+	}
+}
+
+// historyOf returns an editable copy of the memo of a Service, which may be empty.
+func (m *Memory) historyOf(key model.ServiceKey) *history {
+	r := m.memos.Get(key)
+	if r == nil {
+		return &history{key: key}
+	}
+	lost := r.Lost()
+	return &history{
+		key:       key,
+		lost:      slices.Clone(lost),
+		released:  slices.Clone(r.Addresses[len(lost):]),
+		displaced: r.Displaced,
 	}
 }
 

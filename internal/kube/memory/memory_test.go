@@ -5,6 +5,7 @@ package memory
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,15 +79,20 @@ func TestMemory(t *testing.T) {
 	}
 	// The Service is recreated, and later gets an IP.
 	remembered(t, update(having("web", 4)), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
-	remembered(t, update(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]")
+	remembered(t, update(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]", "shop/web [2001:db8::1]")
+	web = having("web", 4, "192.0.2.1", "2001:db8::1")
+	remembered(t, update(web), "shop/api [192.0.2.2]")
+	if len(s.list) != 1 {
+		t.Errorf("the store has %v, want only the memo of api", s.list)
+	}
 
 	// Another replica takes over: it knows what was stored.
 	m = start()
-	remembered(t, update(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]")
+	remembered(t, update(web), "shop/api [192.0.2.2]")
 	now = now.Add(9*time.Minute + time.Second)
-	remembered(t, update(), "shop/web [192.0.2.1]")
-	if s.sets != 2 || len(s.list) != 1 {
-		t.Errorf("stored %d times, want 2: %v", s.sets, s.list)
+	remembered(t, update(), "shop/web [192.0.2.1 2001:db8::1]")
+	if s.sets != 4 || len(s.list) != 1 {
+		t.Errorf("stored %d times, want 4: %v", s.sets, s.list)
 	}
 }
 
@@ -124,7 +130,7 @@ func TestMemoryOfDisplacedServices(t *testing.T) {
 		ip := netip.MustParseAddr(text)
 		svc := model.Service{Key: key, Families: []model.Family{model.IPv4}, Assigned: []netip.Addr{ip}}
 		d := ipam.Decision{Key: key, Cleared: []ipam.Cleared{{Address: ip, Displaced: true}}}
-		m.Follow([]model.Service{svc}, &ipam.Result{Services: []ipam.Decision{d}}, now)
+		m.Follow([]model.Service{svc}, &ipam.Result{Services: []ipam.Decision{d}}, nil, now)
 	}
 	remembered(t, has(original))
 	displace(original)
@@ -164,6 +170,63 @@ func TestMemoryOfDisplacedAndDeletedServices(t *testing.T) {
 			m.Update([]*corev1.Service{having("web", 1, tc.has)}, now)
 			remembered(t, m.Update(nil, now.Add(tc.after)), tc.want)
 		})
+	}
+}
+
+// TestHistory checks which former IPs a Service prefers. Its IPs are 192.0.2.N, and 2001:db8::N from 10 on.
+func TestHistory(t *testing.T) {
+	t.Parallel()
+	for steps, want := range map[string]string{
+		"release 1, release 2":                             "lost [], released [2 1]",
+		"release 1, gain 1":                                "lost [], released []",
+		"release 1, displace 2, displace 3":                "displaced [2 3], released [1]",
+		"release 1, delete 2":                              "lost [2], released [1]",
+		"release 1, delete 2, gain 3":                      "lost [], released [2 1]",
+		"displace 1, gain 2":                               "displaced [1], released []",
+		"displace 1, gain 2, displace 2, gain 1":           "lost [], released [2]",
+		"displace 1, displace 10, gain 1":                  "displaced [10], released []",
+		"displace 1, gain 2, release 2, gain 1, release 1": "lost [], released [1 2]",
+		"displace 1, gain 2, delete 2, gain 1, displace 1": "displaced [1], released [2]",
+		"release 1, release 2, release 1":                  "lost [], released [1 2]",
+	} {
+		var h history
+		for step := range strings.SplitSeq(steps, ", ") {
+			verb, host, _ := strings.Cut(step, " ")
+			ip := netip.MustParseAddr("192.0.2." + host)
+			if len(host) > 1 {
+				ip = netip.MustParseAddr("2001:db8::" + host)
+			}
+			map[string]func(netip.Addr){
+				"release":  h.release,
+				"displace": h.displace,
+				"gain":     h.gain,
+				"delete":   func(ip netip.Addr) { h.delete([]netip.Addr{ip}) },
+			}[verb](ip)
+		}
+		memo := h.remembered()
+		got := fmt.Sprintf("lost %v, released %v", memo.Lost(), memo.Addresses[len(memo.Lost()):])
+		if memo.Displaced {
+			got = strings.Replace(got, "lost", "displaced", 1)
+		}
+		if got = strings.NewReplacer("192.0.2.", "", "2001:db8::", "").Replace(got); got != want {
+			t.Errorf("%s: %s, want %s", steps, got, want)
+		}
+	}
+}
+
+// A Service that cycles through a pool keeps the IP that it has lost, and the latest of the others.
+func TestHistoryIsBounded(t *testing.T) {
+	t.Parallel()
+	lost := netip.MustParseAddr("192.0.2.0")
+	var h history
+	h.displace(lost)
+	ip := lost
+	for range 100 {
+		ip = ip.Next()
+		h.release(ip)
+	}
+	if ips := h.remembered().Addresses; len(ips) != maxFormerIPs || ips[0] != lost || ips[1] != ip {
+		t.Errorf("remembered %v, want %d IPs, beginning with %s and %s", ips, maxFormerIPs, lost, ip)
 	}
 }
 

@@ -44,6 +44,7 @@ func serviceWrites(changes []change, now time.Time) []Write {
 			continue
 		}
 		if w.Revokes || w.Fallback != nil {
+			w.Provisional = isProvisional(c.Decision)
 			revoking = append(revoking, w)
 		} else {
 			others = append(others, w)
@@ -53,6 +54,23 @@ func serviceWrites(changes []change, now time.Time) []Write {
 		return a.Object.GetCreationTimestamp().Compare(b.Object.GetCreationTimestamp().Time)
 	})
 	return append(revoking, others...)
+}
+
+// isProvisional reports whether a decision revokes IPs for a cause that must be confirmed. That is any cause, unless the
+// Service gets what it has asked for, or intercepts another's traffic.
+func isProvisional(d *ipam.Decision) bool {
+	urgent := slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return c.Urgent })
+	return len(d.Cleared) > 0 && !urgent && !isAsRequested(d)
+}
+
+// isAsRequested reports whether a Service loses IPs only because it has asked for others, and gets all of those.
+func isAsRequested(d *ipam.Decision) bool {
+	unwanted := func(c ipam.Cleared) bool {
+		replaces := func(ip netip.Addr) bool { return model.FamilyOf(ip) == model.FamilyOf(c.Address) }
+		lacksFamily := d.Reason.Code == reason.SecondFamilyMissing && !slices.ContainsFunc(d.Addresses, replaces)
+		return c.Displaced || lacksFamily
+	}
+	return d.Reason.Good() && !slices.ContainsFunc(d.Cleared, unwanted)
 }
 
 // pendingChanges pairs decisions with their Services. It omits those that are up to date, and have no write in flight.
@@ -328,10 +346,10 @@ func clearedEvents(d *ipam.Decision) []Event {
 		parts[i] = fmt.Sprintf("%s (%s)", c.Address, c.Why)
 	}
 	text := "Cleared " + strings.Join(parts, ", ")
-	if slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return c.Displaced }) {
-		return []Event{warning(api.EventClearAssignment, text)} // the Service's owner did not ask for this
+	if isAsRequested(d) {
+		return []Event{normal(api.EventClearAssignment, text)}
 	}
-	return []Event{normal(api.EventClearAssignment, text)}
+	return []Event{warning(api.EventClearAssignment, text)}
 }
 
 // release returns the write that removes Herald's annotations and conditions from a Service that is no longer of type

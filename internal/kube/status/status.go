@@ -47,6 +47,9 @@ type Write struct {
 	// Revokes means that the write only removes IPs from a Service. It is sent first, and does not back off when
 	// other writes to the object have failed.
 	Revokes bool
+	// Provisional means that the write takes a working IP from a Service, for a cause that may be gone in a moment. The
+	// caller must confirm the cause before it sends the write.
+	Provisional bool
 	// Fallback, if set, is sent instead of this write after the API server has rejected a write to the object, or after
 	// repeated conflicts. For example, a write that replaces an IP falls back on only removing the old one.
 	Fallback *Write

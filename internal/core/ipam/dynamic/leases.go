@@ -63,6 +63,9 @@ func desiredLeases(s *model.Snapshot, p *model.Pool, r *Result, now time.Time) [
 		for _, ip := range r.Services[i].Addresses {
 			used[ip] = true
 		}
+		for _, c := range r.Services[i].Cleared { // the revocation may yet be called off
+			used[c.Address] = true
+		}
 	}
 	waiting := r.Waiting[p.Name]
 	leases := filter(p.DHCP.Leases, func(l model.Lease) bool {
