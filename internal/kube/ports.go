@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
+	"github.com/heraldlb/herald/internal/kube/authorizer"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -79,6 +80,10 @@ func AddServers(ctx context.Context, mgr manager.Manager, cfg *rest.Config, port
 	if err != nil {
 		return fmt.Errorf("--metrics-cert-path: %w", err)
 	}
-	mux.Handle("/", requirePermission(cfg, endpoints.Pages))
+	protected, err := authorizer.New(cfg, endpoints.Pages)
+	if err != nil {
+		return err
+	}
+	mux.Handle("/", protected)
 	return add("metrics", ports.Metrics, certificate, mux)
 }

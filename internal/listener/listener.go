@@ -10,6 +10,7 @@
 package listener
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"slices"
@@ -34,6 +35,24 @@ type conn struct {
 	from   *limited
 	// requested is set at the first byte from the client, and responded when the server writes after that.
 	requested, responded atomic.Bool
+	// cancel ends the context that ConnContext has returned, if any. It is guarded by from.mu.
+	cancel context.CancelFunc
+}
+
+// ConnContext implements http.Server.ConnContext for a listener from Limit. The contexts of a connection's requests
+// end when it is evicted. By itself, net/http does not notice that if the client has sent a body or a further request,
+// so any number of handlers could be waiting for clients that are gone.
+//
+// Wrappers of the connection must have a NetConn method, as tls.Conn does.
+func ConnContext(ctx context.Context, c net.Conn) context.Context {
+	if wrapper, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return ConnContext(ctx, wrapper.NetConn())
+	}
+	tracked := c.(*conn)
+	tracked.from.mu.Lock()
+	defer tracked.from.mu.Unlock()
+	ctx, tracked.cancel = context.WithCancel(ctx)
+	return ctx
 }
 
 // Accept implements net.Listener.
@@ -110,6 +129,9 @@ func (c *conn) Close() error {
 	c.from.mu.Lock()
 	if i := slices.Index(c.from.open, c); i >= 0 {
 		c.from.open = slices.Delete(c.from.open, i, i+1)
+	}
+	if c.cancel != nil {
+		c.cancel()
 	}
 	c.from.mu.Unlock()
 	return c.Conn.Close()

@@ -64,6 +64,9 @@ func (c *optionalTLSConn) Read(b []byte) (int, error) { return c.stream().Read(b
 // Write implements net.Conn.
 func (c *optionalTLSConn) Write(b []byte) (int, error) { return c.stream().Write(b) }
 
+// NetConn returns the underlying connection, like tls.Conn's method.
+func (c *optionalTLSConn) NetConn() net.Conn { return c.Conn }
+
 // detectTLS waits for the client's first byte, and returns the connection with or without TLS.
 func detectTLS(conn net.Conn, config *tls.Config) net.Conn {
 	const handshakeRecord = 22 // RFC 8446 section 5.1

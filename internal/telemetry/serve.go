@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/sync/semaphore"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
@@ -26,11 +27,13 @@ const (
 	requestTimeout  = 5 * time.Second
 	responseTimeout = time.Minute
 	idleTimeout     = 2 * time.Minute
-	// pageTimeout limits the time to render a page, including the wait for other requests.
+	// pageTimeout limits the time to render the metrics, including the wait for other requests.
 	pageTimeout = 20 * time.Second
 	// shutdownTimeout is how long requests may delay the end of the process.
 	shutdownTimeout = time.Second
 )
+
+const busy = "busy: try again"
 
 // Pages returns the handler of the metrics port: /metrics, and /debug/plan for clients on localhost. The metrics are
 // those of r, and those of controller-runtime, which include the reconcilers, the API client, the Go runtime and the
@@ -38,32 +41,37 @@ const (
 func Pages(r *prometheus.Registry, plan *PlanPage) http.Handler {
 	mux := http.NewServeMux()
 	all := prometheus.Gatherers{r, ctrlmetrics.Registry}
-	mux.Handle("GET /metrics", promhttp.HandlerFor(all, promhttp.HandlerOpts{}))
-	mux.Handle("GET /debug/plan", localhostOnly(plan))
-	return oneAtATime(mux)
+	metrics := oneAtATime(promhttp.HandlerFor(all, promhttp.HandlerOpts{}))
+	// TimeoutHandler buffers the text, so that a slow reader blocks no other client. The plan is too large for that.
+	mux.Handle("GET /metrics", http.TimeoutHandler(metrics, pageTimeout, busy))
+	mux.Handle("GET /debug/plan", localhostOnly(oneAtATime(plan)))
+	return mux
 }
 
-// oneAtATime serialises the rendering of pages: with 10,000 Services, the values behind a page take much more memory
-// than its text. TimeoutHandler buffers the text, so that a slow reader blocks no other client. Each client has at
-// most one request in the queue, so that one client cannot starve the others.
+// oneAtATime serialises the rendering of a page: with 10,000 Services, the values behind it take much memory. Each
+// client has at most one request in the queue, so that one client cannot starve the others. A request stops waiting
+// when its connection is closed, so the limit on connections also bounds the queue.
 func oneAtATime(h http.Handler) http.Handler {
-	rendering := make(chan struct{}, 1) // semaphore: full while a page is rendered
-	var last sync.Map                   // by client: a channel that is closed when its last request is done
-	return http.TimeoutHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	rendering := semaphore.NewWeighted(1)
+	var last sync.Map // by client: a channel that is closed when its last request is done
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client, _, _ := net.SplitHostPort(r.RemoteAddr) // net/http always sets a valid host:port
 		done := make(chan struct{})
 		defer close(done)
 		defer last.CompareAndDelete(client, done)
-		before, queued := last.Swap(client, done)
-		if queued {
-			<-before.(chan struct{})
+		if before, queued := last.Swap(client, done); queued {
+			select {
+			case <-before.(chan struct{}):
+			case <-r.Context().Done():
+			}
 		}
-		rendering <- struct{}{}
-		defer func() { <-rendering }()
-		if r.Context().Err() == nil { // the client is still connected
-			h.ServeHTTP(w, r)
+		if rendering.Acquire(r.Context(), 1) != nil {
+			http.Error(w, busy, http.StatusServiceUnavailable)
+			return
 		}
-	}), pageTimeout, "busy: try again\n")
+		defer rendering.Release(1)
+		h.ServeHTTP(w, r)
+	})
 }
 
 // NewServer listens on an address, and returns a server for a Manager that answers HTTP there, or HTTPS if there is a
@@ -80,6 +88,7 @@ func NewServer(ctx context.Context, address string, secure *tls.Config, h http.H
 	}
 	server := &http.Server{
 		Handler:        h,
+		ConnContext:    listener.ConnContext,
 		MaxHeaderBytes: maxHeader,
 		Protocols:      new(http.Protocols),
 		ReadTimeout:    requestTimeout,

@@ -123,6 +123,38 @@ func TestConnectionFlood(t *testing.T) { //nolint:paralleltest // it measures me
 	}
 }
 
+// A request that waits for its turn holds memory, so it must end with its connection. net/http stops watching a
+// connection on which there is more to read.
+func TestEvictionEndsRequest(t *testing.T) {
+	t.Parallel()
+	certificate, err := Certificate("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, secure := range map[string]*tls.Config{"plain": nil, "secure": certificate} {
+		requests := make(chan context.Context, maxConnections+1)
+		address := serveTest(t, secure, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			requests <- r.Context()
+			<-t.Context().Done()
+		}))
+		var waiting []context.Context
+		for range maxConnections + 1 {
+			c, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = c.Close() }()
+			_, _ = io.WriteString(c, "GET /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n")
+			waiting = append(waiting, <-requests)
+		}
+		for i, ctx := range waiting {
+			if ended, evicted := ctx.Err() != nil, i == 0; ended != evicted {
+				t.Errorf("%s: request %d has ended: %t, want %t", name, i, ended, evicted)
+			}
+		}
+	}
+}
+
 // TestLibraryServerHasNoLimit shows why NewServer exists: controller-runtime's own metrics server keeps every
 // connection that an attacker opens. Its health server is built in the same way. If this test fails, use them.
 func TestLibraryServerHasNoLimit(t *testing.T) {

@@ -13,7 +13,8 @@
 package table
 
 import (
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"iter"
 	"reflect"
 	"slices"
@@ -160,7 +161,15 @@ func (m Map[K, V]) Differing(other Map[K, V]) (keys []K) {
 	return keys
 }
 
-// MarshalJSON implements json.Marshaler. It lists the values.
-func (m Map[K, V]) MarshalJSON() ([]byte, error) {
-	return json.Marshal(slices.AppendSeq(make([]V, 0, m.size), m.Values()))
+// MarshalJSONTo implements json.MarshalerTo. It streams the list of values.
+func (m Map[K, V]) MarshalJSONTo(e *jsontext.Encoder) error {
+	if err := e.WriteToken(jsontext.BeginArray); err != nil {
+		return err
+	}
+	for value := range m.Values() {
+		if err := json.MarshalEncode(e, value); err != nil {
+			return err
+		}
+	}
+	return e.WriteToken(jsontext.EndArray)
 }

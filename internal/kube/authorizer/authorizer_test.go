@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+package authorizer
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -56,20 +60,21 @@ func (s *reviews) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	case s.down.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)
-	case user == "Bearer guessed":
+	case strings.HasPrefix(user, "Bearer guessed"):
 		w.WriteHeader(http.StatusUnauthorized)
 	case r.URL.Path != "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews" ||
 		json.NewDecoder(r.Body).Decode(&may) != nil:
 		w.WriteHeader(http.StatusBadRequest)
 	default:
 		what := may.Spec.NonResourceAttributes
-		may.Status.Allowed = user == "Bearer prometheus" && !s.revoked.Load() &&
-			*what == authorizationv1.NonResourceAttributes{Path: "/metrics", Verb: "get"}
+		isReader := strings.HasPrefix(user, "Bearer prometheus") && !s.revoked.Load()
+		getsMetrics := *what == authorizationv1.NonResourceAttributes{Path: "/metrics", Verb: "get"}
+		may.Status.Allowed = (isReader && getsMetrics) || what.Path == "/healthz"
 		_ = json.NewEncoder(w).Encode(&may)
 	}
 }
 
-// protectedPage is a page behind requirePermission, with its API server.
+// protectedPage is a page behind an authorizer, with its API server.
 type protectedPage struct {
 	t       *testing.T
 	api     *reviews
@@ -87,7 +92,11 @@ func newProtectedPage(t *testing.T) protectedPage {
 	own := &rest.Config{Host: "http://x", Dial: server.dial, QPS: -1, BearerToken: "prometheus"}
 	own.ContentType = runtime.ContentTypeJSON
 	page := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "secret") })
-	return protectedPage{t: t, api: server, handler: requirePermission(own, page)}
+	handler, err := New(own, page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return protectedPage{t: t, api: server, handler: handler}
 }
 
 func (p protectedPage) get(client, path, authorization string) *httptest.ResponseRecorder {
@@ -125,7 +134,8 @@ func TestPermitted(t *testing.T) {
 		p.check("somebody else", "/metrics", "Bearer other", 403, 1)
 		p.check("Prometheus", "/metrics", "Bearer prometheus", 200, 1)
 		p.check("Prometheus again", "/metrics", "Bearer prometheus", 200, 0)
-		p.check("another path", "/debug/plan", "Bearer prometheus", 403, 1)
+		p.check("in lower case", "/metrics", "bearer prometheus", 200, 0)
+		p.check("a path that everybody may get", "/healthz", "Bearer other", 403, 1)
 		time.Sleep(permitTime + time.Second)
 		p.check("Prometheus after a while", "/metrics", "Bearer prometheus", 200, 1)
 		if w := p.get("[::1]:1", "/metrics", ""); w.Code != 200 {
@@ -177,4 +187,97 @@ func TestAcceptedTokenIsServedWhileAPIServerHangs(t *testing.T) {
 			t.Errorf("a new client: status %d, want 503", code)
 		}
 	})
+}
+
+// flood sends wrong tokens on 15 connections until the test ends. Each client hangs up after its patience has run out.
+func (p protectedPage) flood(patience time.Duration) {
+	var clients sync.WaitGroup
+	p.t.Cleanup(clients.Wait)
+	for client := range 15 {
+		clients.Go(func() {
+			for i := 0; p.t.Context().Err() == nil; i++ {
+				ctx, cancel := context.WithCancel(p.t.Context())
+				hangUp := time.AfterFunc(patience, cancel)
+				r := httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil)
+				r.Header.Set("Authorization", fmt.Sprintf("Bearer guessed-%d-%d", client, i))
+				p.handler.ServeHTTP(httptest.NewRecorder(), r)
+				hangUp.Stop()
+				cancel()
+				time.Sleep(10 * time.Millisecond) // the round trip
+			}
+		})
+	}
+}
+
+func TestFlood(t *testing.T) {
+	t.Parallel()
+	for _, patience := range []time.Duration{time.Minute, 200 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newProtectedPage(t)
+			p.check("before the flood", "/metrics", "Bearer prometheus", 200, 1)
+			p.flood(patience)
+			for second := range 70 { // includes a renewal
+				p.api.asked.Store(0)
+				start := time.Now()
+				if code := p.get("192.0.2.2:1", "/metrics", "Bearer prometheus").Code; code != 200 || time.Since(start) > 0 {
+					t.Fatalf("second %d: the accepted token gets status %d after %s", second, code, time.Since(start))
+				}
+				time.Sleep(time.Second)
+				if reviews := p.api.asked.Load(); reviews > 5 {
+					t.Fatalf("second %d: %d reviews, want at most 5", second, reviews)
+				}
+			}
+			start := time.Now()
+			code := p.get("192.0.2.3:1", "/metrics", "Bearer prometheus-new").Code
+			if waited := time.Since(start); code != 200 || waited > 5*time.Second {
+				t.Errorf("a new Prometheus gets status %d after %s", code, waited)
+			}
+		})
+	}
+}
+
+func TestConcurrentScrapesRenewOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newProtectedPage(t)
+		p.check("the first scrape", "/metrics", "Bearer prometheus", 200, 1)
+		time.Sleep(permitTime + time.Second)
+		p.api.hung.Store(true)
+		renewed := make(chan int)
+		go func() { renewed <- p.get("192.0.2.2:1", "/metrics", "Bearer prometheus").Code }()
+		synctest.Wait()
+		p.check("during the renewal", "/metrics", "Bearer prometheus", 200, 0)
+		<-renewed
+	})
+}
+
+// Each connection takes memory, also for a while after it is closed.
+func TestReviewsShareOneConnection(t *testing.T) {
+	t.Parallel()
+	var connections atomic.Int32
+	api := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 { // as in the API server's UnauthenticatedHTTP2DOSMitigation
+			w.Header().Set("Connection", "close")
+		}
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	api.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	api.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+		connections.Add(1)
+		return ctx
+	}
+	api.StartTLS()
+	defer api.Close()
+	handler, err := New(&rest.Config{Host: api.URL, Insecure: true}, http.NotFoundHandler())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		if code := (protectedPage{handler: handler}).get("192.0.2.1:1", "/metrics", "Bearer guessed").Code; code != 401 {
+			t.Fatalf("status %d, want 401", code)
+		}
+	}
+	if got := connections.Load(); got != 1 {
+		t.Errorf("%d connections to the API server, want 1", got)
+	}
 }
