@@ -40,9 +40,7 @@ type Found struct {
 	// LBClass and IgnoreExcludeLB are the flags of MetalLB's speakers that Herald must run with, too.
 	LBClass         string
 	IgnoreExcludeLB bool
-	// UnsetLocalPref names the BGPAdvertisements whose LOCAL_PREF changes, because Herald has a different default.
-	UnsetLocalPref []string
-	// UnsetHoldTime names the BGPPeers whose hold time changes, for the same reason.
+	// UnsetHoldTime names the BGPPeers whose hold time changes, because Herald has a different default.
 	UnsetHoldTime []string
 	// FRR is the DaemonSet of frr-k8s.
 	FRR Workload
@@ -63,7 +61,8 @@ type Found struct {
 	// failurePolicy to Ignore, and has not restored it.
 	webhooks        []ref
 	webhooksRelaxed bool
-	// unsupported has an error for each object that would stop working, or keep Herald or a rollback from working.
+	// unsupported has an error for each object that would stop working, change the routing, or keep Herald or a
+	// rollback from working.
 	unsupported []error
 	// heldPorts lists, by node, the ports that MetalLB releases in the takeover.
 	heldPorts preflight.NodePorts
@@ -455,10 +454,6 @@ func (f Found) String() string {
 	if len(f.OtherFRR) > 0 {
 		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",
 			strings.Join(f.OtherFRR, ", "))
-	}
-	if len(f.UnsetLocalPref) > 0 {
-		fmt.Fprintf(&b, "\nThe default local preference for iBGP peers changes from 0 to 100. "+
-			"To keep it, set spec.localPref to 0 in these BGPAdvertisements: %s.", strings.Join(f.UnsetLocalPref, ", "))
 	}
 	if len(f.UnsetHoldTime) > 0 {
 		fmt.Fprintf(&b, "\nThe default BGP hold time changes to 9s, so routers drop a dead or paused node sooner. "+

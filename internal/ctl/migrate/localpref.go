@@ -4,6 +4,7 @@ package migrate
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,8 +25,9 @@ type bgpAdvertisement struct {
 	}
 }
 
-// findUnsetLocalPref records the BGPAdvertisements that apply to an iBGP peer but do not set localPref. MetalLB's
-// native mode sends 0 for them, whereas Herald sends 100. It does nothing once the migration has begun.
+// findUnsetLocalPref rejects the BGPAdvertisements that apply to an iBGP peer but do not set localPref. MetalLB's
+// native mode sends 0 for them, whereas Herald sends 100, so a backup route could become the preferred one. It does
+// nothing once the migration has begun.
 func (f *Found) findUnsetLocalPref(ctx context.Context, api client.Client) error {
 	if f.BGP != "native" || f.Controller.Stopped {
 		return nil
@@ -44,7 +46,8 @@ func (f *Found) findUnsetLocalPref(ctx context.Context, api client.Client) error
 			return selected && p.Spec.MyASN == p.Spec.PeerASN
 		}
 		if ad.Spec.LocalPref == nil && slices.ContainsFunc(peers, getsLocalPref) {
-			f.UnsetLocalPref = append(f.UnsetLocalPref, ad.Metadata.Name)
+			f.unsupported = append(f.unsupported, fmt.Errorf("BGPAdvertisement %s has no spec.localPref, so its local "+
+				"preference at iBGP peers would change from 0 to 100: set it to 0 to keep it", ad.Metadata.Name))
 		}
 	}
 	return nil

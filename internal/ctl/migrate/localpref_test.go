@@ -24,20 +24,23 @@ func TestUnsetLocalPref(t *testing.T) {
 - {kind: BGPAdvertisement, metadata: {name: backup, namespace: lb}, spec: {%s}}`
 	for _, tt := range []struct {
 		mode, spec  string
-		wantWarning bool
+		wantRefusal bool
 	}{
 		{"native", "", true},
 		{"native", "peers: [internal]", true},
 		{"native", "peers: [external]", false},
 		{"native", "localPref: 0", false},
+		{"native", "localPref: 100", false},
 		{"frr", "", false},
 	} {
 		found, err := findIn(t, fmt.Sprintf(cluster, tt.mode, tt.spec))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Contains(found.String(), "BGPAdvertisements: backup."); got != tt.wantWarning {
-			t.Errorf("%+v: got %q", tt, found)
+		err = found.checkSupported()
+		refused := err != nil && strings.Contains(err.Error(), "BGPAdvertisement backup has no spec.localPref")
+		if refused != tt.wantRefusal || (err != nil && !refused) {
+			t.Errorf("%+v: got error %v", tt, err)
 		}
 	}
 }

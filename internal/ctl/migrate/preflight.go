@@ -84,9 +84,9 @@ func (c Cluster) checkServices(ctx context.Context, f Found) error {
 	return CheckTakeover(v)
 }
 
-// checkSupported reports the configuration that Herald cannot take over: legacy AddressPools, some FRR settings, and
-// taints that would defeat a rollback. A resumed run repeats the check until MetalLB's speakers have stopped, because
-// a GitOps tool may have restored them.
+// checkSupported reports the configuration that Herald cannot take over: legacy AddressPools, some FRR settings, an
+// unset localPref, and taints that would defeat a rollback. A resumed run repeats the check until MetalLB's speakers
+// have stopped, because a GitOps tool may have restored them.
 func (f *Found) checkSupported() error {
 	if f.Speaker.Stopped {
 		return nil
