@@ -38,7 +38,7 @@ kept. The nodes pull the new speaker image before any speaker restarts.
 Finally, it runs heraldctl status, and exits with code 2 if there are problems, including earlier ones.`
 
 const uninstallLong = `Uninstalls the Helm release, and removes Herald's conditions from Services and its leader Lease.
-The CRDs, your pools and the IPs of Services are kept.
+The CRDs, your pools, the IPs of Services and the last owner of each VIP are kept.
 
 If Herald was already removed with Helm, kubectl or a GitOps tool, this only cleans up. In that
 case, pass --lb-class if Herald had a loadBalancerClass.`

@@ -124,7 +124,8 @@ func (in *Installer) awaitTermination(ctx context.Context) error {
 	})
 }
 
-// removeConditions removes Herald's conditions from the Services of a class, and returns how many had any.
+// removeConditions removes Herald's conditions from the Services of a class, except for the last owner of each VIP. It
+// returns how many Services it has changed.
 func (c *Cluster) removeConditions(ctx context.Context, class string) (changed int, err error) {
 	var services corev1.ServiceList
 	if err := c.Client.List(ctx, &services); err != nil {
@@ -135,7 +136,7 @@ func (c *Cluster) removeConditions(ctx context.Context, class string) (changed i
 	requests.SetLimit(concurrentPatches)
 	for i := range services.Items {
 		svc := &services.Items[i]
-		write, ok := status.Uninstalled(svc)
+		write, ok := status.Uninstalled(svc, time.Now())
 		if !ok || !ours.Serves(svc) {
 			continue
 		}

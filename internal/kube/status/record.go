@@ -41,6 +41,18 @@ func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 	return next
 }
 
+// lastOwners returns a Record that only says which nodes were the last to answer ARP and NDP.
+func lastOwners(r snapshot.Record) snapshot.Record {
+	owners := snapshot.Record{
+		Announcer:     announce.Announcer{LastOwner: r.Announcer.LastOwner},
+		AnnouncerByIP: map[netip.Addr]announce.Announcer{},
+	}
+	for ip, a := range r.AnnouncerByIP {
+		owners.AnnouncerByIP[ip] = announce.Announcer{LastOwner: a.LastOwner}
+	}
+	return owners
+}
+
 // recordsDecision reports whether the Record of a Service agrees with the decision.
 func recordsDecision(r snapshot.Record, d *ipam.Decision) bool {
 	sameSharing := r.SharingDigest == d.SharingProperties.Digest

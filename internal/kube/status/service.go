@@ -366,11 +366,15 @@ func release(svc *corev1.Service) (Write, bool) {
 }
 
 // Uninstalled returns the write that removes Herald's conditions from a Service, and whether it is needed. The IPs and
-// the pool annotation remain, so that MetalLB or a new installation of Herald can adopt them.
-func Uninstalled(svc *corev1.Service) (Write, bool) {
+// the pool annotation remain, so that MetalLB or a new installation of Herald can adopt them. So does the last owner of
+// each VIP: its node still serves the established connections, which a new election could reset.
+func Uninstalled(svc *corev1.Service, now time.Time) (Write, bool) {
 	anyVersion := *svc
 	anyVersion.ResourceVersion = ""
 	next := editableCopy(svc)
-	next.Status.Conditions = slices.DeleteFunc(next.Status.Conditions, OwnCondition)
+	next.Status.Conditions = slices.DeleteFunc(next.Status.Conditions, func(c metav1.Condition) bool {
+		return OwnCondition(c) && !hasFactPrefix(c, api.ConditionPrefixL2)
+	})
+	setRecord(next, lastOwners(snapshot.RecordOf(svc)), now)
 	return servicePatch(&anyVersion, next)
 }
