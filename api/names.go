@@ -71,6 +71,10 @@ const (
 	AnnotationCiliumSharingKey      = "lbipam.cilium.io/sharing-key"
 	AnnotationCiliumSharingKeyAlias = "io.cilium/lb-ipam-sharing-key"
 
+	// These list the other namespaces in which a Service's Cilium sharing key applies, or "*" for all.
+	AnnotationCiliumCrossNamespace      = "lbipam.cilium.io/sharing-cross-namespace"
+	AnnotationCiliumCrossNamespaceAlias = "io.cilium/lb-ipam-sharing-cross-namespace"
+
 	// AnnotationCiliumDifferentPods is like AnnotationDifferentPods.
 	AnnotationCiliumDifferentPods = "lbipam.cilium.io/sharing-permit-different-pods"
 )

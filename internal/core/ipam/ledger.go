@@ -46,6 +46,8 @@ type slot struct {
 	mixedSelectors bool
 	// needsSamePods means that a user does not consent to different Pods.
 	needsSamePods bool
+	// limitsNamespaces means that a user does not share with all namespaces.
+	limitsNamespaces bool
 }
 
 func compareSlots(a, b *slot) int { return a.compare(b.resource) }
@@ -131,6 +133,7 @@ func (l *ledger) take(svc *service, r resource, from *pool) {
 	s.mixedPods = s.mixedPods || !svc.spec.SamePods(s.users[0].spec)
 	s.mixedSelectors = s.mixedSelectors || !equalLocalSelectors(svc, s.users[0])
 	s.needsSamePods = s.needsSamePods || !svc.spec.DifferentPods
+	s.limitsNamespaces = s.limitsNamespaces || len(svc.spec.SharingNamespaces) > 0
 }
 
 // newSlot creates the slot for the first user of r, and counts r as used.

@@ -234,6 +234,8 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 		svc.BackendKey = value
 	case "pods":
 		svc.BackendKey = value
+	case "shares-with":
+		svc.SharingNamespaces = strings.Split(value, ",")
 	case "different-pods":
 		svc.DifferentPods = true
 	case "recorded":

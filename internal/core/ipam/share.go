@@ -89,6 +89,22 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 	case m == joining && s.pool.NamespaceSharing && slices.ContainsFunc(s.users, inOtherNamespace):
 		return sharingRefused(s.oldest,
 			"shares it, but pool %q allows that within one namespace only (sharing: Namespace)", s.pool.Name)
+	case m == joining:
+		return s.namespaceConflict(svc)
+	}
+	return conflict{}
+}
+
+// namespaceConflict checks that svc and each of the slot's users allow sharing with the other's namespace.
+func (s *slot) namespaceConflict(svc *service) conflict {
+	if !s.limitsNamespaces && len(svc.spec.SharingNamespaces) == 0 {
+		return conflict{}
+	}
+	for _, user := range s.users {
+		if !user.spec.SharesWith(svc.spec.Key.Namespace) || !svc.spec.SharesWith(user.spec.Key.Namespace) {
+			return sharingRefused(user, "shares it, but Cilium's sharing keys apply within one namespace, "+
+				"unless lbipam.cilium.io/sharing-cross-namespace lists the other Service's")
+		}
 	}
 	return conflict{}
 }

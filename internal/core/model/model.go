@@ -261,6 +261,9 @@ type Service struct {
 	// SharingKey is the value of the allow-shared-ip annotation, or of Cilium's equivalent.
 	// Empty means that the Service does not share its IPs.
 	SharingKey string
+	// SharingNamespaces are the namespaces whose Services it may start to share an IP with, sorted. They include its
+	// own. Empty means all namespaces.
+	SharingNamespaces []string `json:",omitempty"`
 	// DifferentPods means that the Service consents to share its IPs with Services that have other Pods, even with
 	// externalTrafficPolicy Local, and that these Pods influence its nodes (annotation allow-different-pods).
 	DifferentPods bool `json:",omitempty"`

@@ -60,6 +60,12 @@ func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 	}
 }
 
+// SharesWith reports whether SharingNamespaces allows a namespace.
+func (s *Service) SharesWith(namespace string) bool {
+	_, listed := slices.BinarySearch(s.SharingNamespaces, namespace)
+	return listed || len(s.SharingNamespaces) == 0
+}
+
 // KeyAliases replaces sharing keys, which grant access to an IP, with names that only show which keys are equal.
 type KeyAliases map[string]string
 

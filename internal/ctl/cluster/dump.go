@@ -52,7 +52,7 @@ func withoutSharingKeys(services []*corev1.Service) (out []*corev1.Service) {
 		svc = new(*svc)
 		svc.Annotations = maps.Clone(svc.Annotations)
 		for name, value := range svc.Annotations {
-			if strings.Contains(strings.ToLower(name), "shar") { // allow-shared-ip, sharing-key, and most misspellings
+			if mayHoldSharingKey(name) {
 				svc.Annotations[name] = aliases.Of(strings.TrimSpace(value))
 			}
 		}
@@ -60,6 +60,15 @@ func withoutSharingKeys(services []*corev1.Service) (out []*corev1.Service) {
 		out = append(out, svc)
 	}
 	return out
+}
+
+// mayHoldSharingKey reports whether an annotation is allow-shared-ip, sharing-key, or a likely misspelling of them.
+func mayHoldSharingKey(name string) bool {
+	switch name {
+	case api.AnnotationCiliumCrossNamespace, api.AnnotationCiliumCrossNamespaceAlias, api.AnnotationCiliumDifferentPods:
+		return false
+	}
+	return strings.Contains(strings.ToLower(name), "shar")
 }
 
 // Load reads a dump in JSON or YAML. It returns an error unless the dump is complete, and its layout is Format.

@@ -168,6 +168,18 @@ func FuzzDump(f *testing.F) {
 	})
 }
 
+func TestDumpKeepsSharingSettings(t *testing.T) {
+	t.Parallel()
+	annotations := func(key string) map[string]string {
+		return map[string]string{
+			"lbipam.cilium.io/sharing-key":                   key,
+			"lbipam.cilium.io/sharing-cross-namespace":       "a,b",
+			"lbipam.cilium.io/sharing-permit-different-pods": "true",
+		}
+	}
+	expectLoads(t, dumpOf(t, smallState(annotations("sesame")), "yaml"), smallState(annotations("key-1")))
+}
+
 func TestWriteLeavesStateAlone(t *testing.T) {
 	t.Parallel()
 	c := smallState(map[string]string{"metallb.io/allow-shared-ip": "sesame"})

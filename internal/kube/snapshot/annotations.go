@@ -27,7 +27,8 @@ func IsRelevantAnnotation(name string) bool {
 		}
 	}
 	switch name {
-	case api.AnnotationCiliumSharingKey, api.AnnotationCiliumSharingKeyAlias, api.AnnotationCiliumDifferentPods:
+	case api.AnnotationCiliumSharingKey, api.AnnotationCiliumSharingKeyAlias, api.AnnotationCiliumDifferentPods,
+		api.AnnotationCiliumCrossNamespace, api.AnnotationCiliumCrossNamespaceAlias:
 		return true
 	}
 	return slices.Contains(otherLBsIPAnnotations(), name) || nearestAnnotation(name) != ""
@@ -44,6 +45,27 @@ func SharingKey(obj *corev1.Service) (key, name string) {
 	return firstAnnotation(obj,
 		api.AnnotationAllowSharedIP, api.AnnotationAllowSharedIPLegacy,
 		api.AnnotationCiliumSharingKey, api.AnnotationCiliumSharingKeyAlias)
+}
+
+// HasCiliumSharingKey reports whether the sharing key of a Service comes from one of Cilium's annotations.
+func HasCiliumSharingKey(obj *corev1.Service) bool {
+	_, name := SharingKey(obj)
+	return name == api.AnnotationCiliumSharingKey || name == api.AnnotationCiliumSharingKeyAlias
+}
+
+// sharingNamespaces returns model.Service.SharingNamespaces. Cilium's keys apply within one namespace by default, and
+// MetalLB's in the whole cluster.
+func sharingNamespaces(obj *corev1.Service) []string {
+	if !HasCiliumSharingKey(obj) {
+		return nil
+	}
+	list, _ := firstAnnotation(obj, api.AnnotationCiliumCrossNamespace, api.AnnotationCiliumCrossNamespaceAlias)
+	namespaces := append(splitList(list), obj.Namespace)
+	if slices.Contains(namespaces, "*") {
+		return nil
+	}
+	slices.Sort(namespaces)
+	return slices.Compact(namespaces)
 }
 
 // RequestsIP reports whether a Service requests specific IPs, even if the request is malformed.

@@ -87,6 +87,7 @@ func service(obj *corev1.Service) model.Service {
 		s.HealthPort = uint16(obj.Spec.HealthCheckNodePort)
 	}
 	s.SharingKey, _ = SharingKey(obj)
+	s.SharingNamespaces = sharingNamespaces(obj)
 	consent, _ := firstAnnotation(obj, api.AnnotationDifferentPods, api.AnnotationCiliumDifferentPods)
 	s.DifferentPods = consent == "true"
 	if s.Local || s.SharingKey != "" {

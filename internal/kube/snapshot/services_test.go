@@ -196,13 +196,19 @@ func TestService(t *testing.T) {
 		{"Cilium", annotated("lbipam.cilium.io/ips", "192.0.2.5", "lbipam.cilium.io/sharing-key", "k"),
 			func(s *model.Service) {
 				s.Request = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}
-				s.SharingKey = "k"
+				s.SharingKey, s.SharingNamespaces = "k", []string{s.Key.Namespace}
 			}},
 		{"Cilium's aliases", annotated("io.cilium/lb-ipam-ips", "192.0.2.5", "io.cilium/lb-ipam-sharing-key", "k"),
 			func(s *model.Service) {
 				s.Request = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}
-				s.SharingKey = "k"
+				s.SharingKey, s.SharingNamespaces = "k", []string{s.Key.Namespace}
 			}},
+		{"Cilium's key for more namespaces",
+			annotated("lbipam.cilium.io/sharing-key", "k", "lbipam.cilium.io/sharing-cross-namespace", "zoo, a"),
+			func(s *model.Service) { s.SharingKey, s.SharingNamespaces = "k", []string{"a", s.Key.Namespace, "zoo"} }},
+		{"Cilium's key for all namespaces",
+			annotated("lbipam.cilium.io/sharing-key", "k", "io.cilium/lb-ipam-sharing-cross-namespace", "a,*"),
+			func(s *model.Service) { s.SharingKey = "k" }},
 		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"),
 			func(s *model.Service) {
 				s.Request.FromOtherLB = true
