@@ -130,7 +130,7 @@ func objects(s size) map[string][]object {
 // dump writes a dump with these objects, and returns its path.
 func dump(t *testing.T, lists map[string][]object) string {
 	t.Helper()
-	all := object{"format": "heraldlb.io/dump/v1", "taken": "2026-03-01T12:00:00Z", "namespace": herald}
+	all := object{"format": "heraldlb.io/dump/v2", "taken": "2026-03-01T12:00:00Z", "namespace": herald}
 	for name, list := range lists {
 		all[name] = list
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 const sampleDump = `
-format: heraldlb.io/dump/v1
+format: heraldlb.io/dump/v2
 taken: "2026-03-01T12:00:00Z"
 namespace: lb
 notes: [something could not be read]
@@ -164,7 +164,7 @@ func TestDumpToStandardOutput(t *testing.T) {
 	t.Parallel()
 	kubeconfig := serve(t, func(string) string { return "" })
 	stdout, _, err := run(t, "dump", "-", "--kubeconfig", kubeconfig)
-	if err != nil || !strings.HasPrefix(stdout, "format: heraldlb.io/dump/v1\n") {
+	if err != nil || !strings.HasPrefix(stdout, "format: heraldlb.io/dump/v2\n") {
 		t.Errorf("got error %v, and output %q", err, stdout)
 	}
 }

@@ -71,7 +71,7 @@ func mayHoldSharingKey(name string) bool {
 	return strings.Contains(strings.ToLower(name), "shar")
 }
 
-// Load reads a dump in JSON or YAML. It returns an error unless the dump is complete, and its layout is Format.
+// Load reads a dump in JSON or YAML. It returns an error unless the dump is complete, and in a known format.
 func Load(r io.Reader) (*State, error) {
 	text, err := input.ReadText(r)
 	if err != nil {
@@ -87,13 +87,16 @@ func Load(r io.Reader) (*State, error) {
 		return nil, errors.New("not a dump: create one with heraldctl dump")
 	case c.Taken.IsZero():
 		return nil, errors.New(`the dump is cut off: its last field, "taken", is missing`)
-	case c.Format != Format:
+	case c.Format != Format && c.Format != formatV1:
 		return nil, fmt.Errorf("the dump has format %q, but this heraldctl reads %q: "+
 			"use the same heraldctl version for both", c.Format, Format)
 	case c.hasEmptyItem():
 		return nil, errors.New("the dump is damaged: a list has an empty item")
 	}
 	c.restoreDecodeErrors()
+	if c.Format == formatV1 {
+		c.fillInV1Defaults(text)
+	}
 	return c, nil
 }
 

@@ -17,8 +17,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Format identifies the layout of a dump. It changes when an older heraldctl could misread the file.
-const Format = formatPrefix + "v1"
+// Format identifies the layout of a dump, and what its absent fields mean. It changes when an older heraldctl could
+// misread the file, which includes any change of a default. Load must then fill in the old default.
+const Format = formatPrefix + "v2"
 
 const formatPrefix = "heraldlb.io/dump/"
 
