@@ -115,6 +115,8 @@ const (
 	// LabelChartValueHash is a hash of the list entry that the controller last applied to an object. It starts with a
 	// hash of the name, which distinguishes the object from a renamed copy.
 	LabelChartValueHash = GroupHerald + "/chart-value-hash"
+	// LabelChartListed marks a pool or L2Advertisement that has the name of a shorthand's, but is an entry of a list.
+	LabelChartListed = GroupHerald + "/chart-listed"
 )
 
 // LeaseController is the name of the Lease, in Herald's namespace, that the controllers use for leader election.

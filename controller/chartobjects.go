@@ -5,6 +5,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,12 +16,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
@@ -177,9 +178,9 @@ func (r *chartObjectReconciler) send(ctx context.Context, writer client.Writer, 
 		return client.IgnoreNotFound(writer.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}))
 	}
 	if w.action == chartRelabel {
-		label := fmt.Appendf(nil, `{"metadata": {"labels": {%q: %q}}}`,
-			api.LabelChartValue, object.GetLabels()[api.LabelChartValue])
-		return writer.Patch(ctx, object, client.RawPatch(types.MergePatchType, label))
+		origin, _ := json.Marshal(chartobject.OriginLabels(object)) // cannot fail for strings
+		patch := fmt.Appendf(nil, `{"metadata": {"labels": %s}}`, origin)
+		return writer.Patch(ctx, object, client.RawPatch(types.MergePatchType, patch))
 	}
 	// With server-side apply, RBAC can limit even the creation of an object to a name.
 	return writer.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
@@ -242,14 +243,14 @@ func writesFor(want *unstructured.Unstructured, stored []snapshot.Object) ([]cha
 	if i < 0 {
 		return []chartWrite{{chartCreate, want}}, nil
 	}
-	switch labels := stored[i].GetLabels(); {
-	case labels[chartobject.LabelManagedBy] != chartobject.Manager:
+	switch has := labels.Set(stored[i].GetLabels()); {
+	case has[chartobject.LabelManagedBy] != chartobject.Manager:
 		return nil, fmt.Errorf("%s %s already exists and is not managed by the chart; "+
 			"remove it from the chart values, or label it %s=%s",
 			want.GetKind(), want.GetName(), chartobject.LabelManagedBy, chartobject.Manager)
 	case !chartobject.IsCurrent(stored[i], want):
 		return []chartWrite{{chartUpdate, want}}, nil
-	case labels[api.LabelChartValue] != want.GetLabels()[api.LabelChartValue]:
+	case !labels.SelectorFromSet(chartobject.OriginLabels(want)).Matches(has):
 		return []chartWrite{{chartRelabel, want}}, nil
 	}
 	return nil, nil

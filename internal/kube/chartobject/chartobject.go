@@ -34,12 +34,14 @@ type Entry struct {
 // Object returns the object for an entry of the named chart value, such as "ipAddressPools", without its kind and
 // namespace.
 func (e Entry) Object(value string) *unstructured.Unstructured {
-	text, _ := json.Marshal(e) // cannot fail: the entry was decoded from JSON
 	labels := map[string]string{}
 	maps.Copy(labels, e.Labels)
 	labels[LabelManagedBy] = Manager
 	labels[api.LabelChartValue] = value
-	labels[api.LabelChartValueHash] = shortHash(e.Name) + "-" + shortHash(string(text))
+	labels[api.LabelChartValueHash] = e.hash()
+	if lookalikeOf(value, e.Name) != "" {
+		labels[api.LabelChartListed] = "true"
+	}
 
 	spec := map[string]any{} // never null
 	maps.Copy(spec, e.Spec)
@@ -47,6 +49,20 @@ func (e Entry) Object(value string) *unstructured.Unstructured {
 	object.SetName(e.Name)
 	object.SetLabels(labels)
 	return object
+}
+
+func (e Entry) hash() string {
+	text, _ := json.Marshal(e) // cannot fail: the entry was decoded from JSON
+	return shortHash(e.Name) + "-" + shortHash(string(text))
+}
+
+// OriginLabels returns the labels of an object that record which value defines it.
+func OriginLabels(object metav1.Object) map[string]string {
+	labels := maps.Clone(object.GetLabels())
+	maps.DeleteFunc(labels, func(key, _ string) bool {
+		return key != api.LabelChartValue && key != api.LabelChartListed
+	})
+	return labels
 }
 
 // IsCurrent reports whether a stored object was last applied from the same entry as want. The controller then leaves
@@ -57,13 +73,32 @@ func IsCurrent(stored, want metav1.Object) bool {
 
 // CreatedFor returns the value for which the controller created an object, or "" if there is none. A user's copy has
 // none: it has the labels of the original, but another name.
+//
+// Early builds labeled a shorthand's objects as entries of the lists. So an object that looks like a shorthand's belongs
+// to that shorthand, unless it is marked as listed.
 func CreatedFor(object metav1.Object) string {
 	labels := object.GetLabels()
 	isOriginal := strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName()))
 	if labels[LabelManagedBy] != Manager || !isOriginal {
 		return ""
 	}
-	return labels[api.LabelChartValue]
+	value := labels[api.LabelChartValue]
+	shorthand := lookalikeOf(value, object.GetName())
+	if shorthand == "" || labels[api.LabelChartListed] != "" {
+		return value
+	}
+	if value == l2Advertisements && labels[api.LabelChartValueHash] != advertisementOf(object.GetName()).hash() {
+		return value
+	}
+	return shorthand
+}
+
+// lookalikeOf returns the shorthand that would create an object with the kind and name of a list's entry, or "".
+func lookalikeOf(list, name string) string {
+	if list != Pools && list != l2Advertisements {
+		return ""
+	}
+	return map[string]string{"default": "addresses", "dhcp": "dhcp"}[name]
 }
 
 func shortHash(text string) string {

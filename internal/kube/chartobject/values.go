@@ -68,7 +68,7 @@ func (v Values) entries(list string) iter.Seq2[string, Entry] {
 		for _, value := range valuesFor(list) {
 			for _, entry := range v[value] {
 				if value != list && list == l2Advertisements {
-					entry.Spec = map[string]any{"ipAddressPools": []any{entry.Name}}
+					entry = advertisementOf(entry.Name)
 				}
 				if !yield(value, entry) {
 					return
@@ -76,6 +76,11 @@ func (v Values) entries(list string) iter.Seq2[string, Entry] {
 			}
 		}
 	}
+}
+
+// advertisementOf returns the L2Advertisement that a shorthand adds to its pool.
+func advertisementOf(pool string) Entry {
+	return Entry{Name: pool, Spec: map[string]any{"ipAddressPools": []any{pool}}}
 }
 
 // valuesFor returns the values that can define objects of a list's kind.

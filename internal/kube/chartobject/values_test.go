@@ -3,9 +3,11 @@
 package chartobject
 
 import (
+	"os"
 	"strings"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 
@@ -26,11 +28,11 @@ func parseYAML(t *testing.T, text string) Values {
 	return values
 }
 
-// deleted returns what an upgrade from one set of values to another deletes.
-func deleted(t *testing.T, before, after Values) string {
+// deleted returns which of the stored objects an upgrade to these values deletes.
+func deleted(t *testing.T, storedPools, advertisements []*unstructured.Unstructured, after Values) string {
 	t.Helper()
 	var pools []*v1beta1.IPAddressPool
-	for _, object := range before.Objects(Pools) {
+	for _, object := range storedPools {
 		pool := &v1beta1.IPAddressPool{}
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, pool); err != nil {
 			t.Fatal(err)
@@ -43,7 +45,7 @@ func deleted(t *testing.T, before, after Values) string {
 			names = append(names, "pool/"+pool.Name)
 		}
 	}
-	for _, advertisement := range before.Objects(l2Advertisements) {
+	for _, advertisement := range advertisements {
 		if after.Deletes(l2Advertisements, advertisement, pools) {
 			names = append(names, "l2/"+advertisement.GetName())
 		}
@@ -59,6 +61,7 @@ func TestDeletes(t *testing.T) {
 		dhcp      = "dhcp: [{name: dhcp, spec: {dhcp: {}}}]\n"
 		off       = "addresses: []\n"
 		l2        = "l2Advertisements: [{name: all}]\n"
+		twin      = "l2Advertisements: [{name: default, spec: {ipAddressPools: [default]}}]\n"
 		both      = "pool/default l2/default"
 	)
 	pool := func(name, ranges string) string {
@@ -82,9 +85,42 @@ func TestDeletes(t *testing.T) {
 		"renamed, and not advertised": {addresses, pool("lan", ranges), ""},
 		"renamed for BGP":             {addresses, pool("lan", ranges) + "bgpAdvertisements: [{name: all}]", "pool/default"},
 		"moved to the shorthand":      {pool("lan", ranges) + l2, addresses, "pool/lan"},
+		"lookalike entries removed":   {pool("default", ranges) + twin, other + l2, both},
 	} {
-		if got := deleted(t, parseYAML(t, tt.before), parseYAML(t, tt.after)); got != tt.want {
+		before := parseYAML(t, tt.before)
+		got := deleted(t, before.Objects(Pools), before.Objects(l2Advertisements), parseYAML(t, tt.after))
+		if got != tt.want {
 			t.Errorf("%s: deleted %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+// b857e2fc labeled the objects of the shorthands as entries of the lists.
+func TestDeletesObjectsOfEarlyBuild(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("testdata/b857e2fc.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored := map[string][]*unstructured.Unstructured{}
+	for document := range strings.SplitSeq(string(text), "---\n") {
+		object := &unstructured.Unstructured{}
+		if err := yaml.Unmarshal([]byte(document), object); err != nil {
+			t.Fatal(err)
+		}
+		stored[object.GetKind()] = append(stored[object.GetKind()], object)
+	}
+	const lists = `
+ipAddressPools: [{name: public, spec: {addresses: [203.0.113.0/28]}}]
+l2Advertisements: [{name: public, spec: {ipAddressPools: [public]}}]`
+	for after, want := range map[string]string{
+		lists:                     "",
+		lists + "\naddresses: []": "pool/default l2/default",
+		lists + "\ndhcp: []":      "pool/dhcp l2/dhcp",
+		"{ipAddressPools: [], l2Advertisements: []}": "pool/public l2/public",
+	} {
+		if got := deleted(t, stored["IPAddressPool"], stored["L2Advertisement"], parseYAML(t, after)); got != want {
+			t.Errorf("%s: deleted %q, want %q", after, got, want)
 		}
 	}
 }
