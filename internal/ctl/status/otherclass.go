@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
@@ -20,7 +21,7 @@ import (
 )
 
 // checkOtherClasses finds LoadBalancer Services of another class that show an IP from Herald's pools, which Herald does
-// not announce. That is only a warning, because heraldctl cannot see what other load balancers announce.
+// not announce. Unless Herald assigned the IP, that is only a warning: heraldctl cannot see what others announce.
 func (s *Status) checkOtherClasses(v *ctl.View) {
 	unannounced := unannouncedIPsOfServices(v)
 	for _, svc := range v.Cluster.Services {
@@ -29,13 +30,19 @@ func (s *Status) checkOtherClasses(v *ctl.View) {
 		if !otherClass || svc.DeletionTimestamp != nil {
 			continue
 		}
-		ips := slices.DeleteFunc(shownIPs(svc), func(ip netip.Addr) bool {
-			return !unannounced[ip] || announcedByAnotherHerald(svc, ip)
-		})
+		ips := slices.DeleteFunc(shownIPs(svc), func(ip netip.Addr) bool { return !unannounced[ip] })
 		if len(ips) == 0 {
 			continue
 		}
-		s.warning(named(kindService, cluster.KeyOf(svc).String()), "",
+		service := named(kindService, cluster.KeyOf(svc).String())
+		if wasAbandoned(v, svc) {
+			s.problem(service, "",
+				"Herald no longer announces %s, because it now serves another class; the Service's conditions are "+
+					"out of date. Set the loadBalancerClass chart value back to %q, or recreate the Service %s",
+				render.Enumerate(ips, 3), class, render.WithClass(v.Cluster.LBClass))
+			continue
+		}
+		s.warning(service, "",
 			"it shows %s from Herald's pools, but has %s, so Herald does not announce it. "+
 				"Recreate the Service %s or, if another load balancer announces it, keep its IPs out of Herald's pools",
 			render.Enumerate(ips, 3), render.DescribeClass(class), render.WithClass(v.Cluster.LBClass))
@@ -75,8 +82,12 @@ func shownIPs(svc *corev1.Service) []netip.Addr {
 	return ips
 }
 
-// announcedByAnotherHerald reports whether the installation that serves the Service's class announces the IP.
-func announcedByAnotherHerald(svc *corev1.Service, ip netip.Addr) bool {
+// wasAbandoned reports whether this installation announced a Service until its loadBalancerClass value was changed.
+// Nothing updates the Service's conditions after that.
+func wasAbandoned(v *ctl.View, svc *corev1.Service) bool {
+	assignedIt := func(pool *v1beta1.IPAddressPool) bool {
+		return pool.Name == svc.Annotations[api.AnnotationAllocatedFromPool]
+	}
 	return meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced) &&
-		slices.Contains(snapshot.Assigned(svc), ip)
+		slices.ContainsFunc(v.Cluster.Pools, assignedIt)
 }

@@ -26,7 +26,7 @@ const otherClassCluster = `---
 ---
 `
 
-// status warns about a Service of another class only if it shows an IP from a pool, and nothing is known to serve it.
+// status warns about a Service of another class only if it shows an IP from a pool that Herald does not announce.
 func TestStatusWarnsAboutOtherClass(t *testing.T) {
 	t.Parallel()
 	const (
@@ -61,12 +61,7 @@ func TestStatusWarnsAboutOtherClass(t *testing.T) {
 			want: "has no spec.loadBalancerClass, so Herald does not announce it. " +
 				"Recreate the Service with spec.loadBalancerClass herald",
 		},
-		"another Herald announces a different IP": {
-			spec:   other + ", externalIPs: [203.0.113.8]",
-			status: inStatus + announced,
-			want:   "it shows 203.0.113.8 from",
-		},
-		"another Herald announces it": {spec: other, status: inStatus + announced},
+		"another Herald announces it": {spec: other, status: inStatus + announced, want: "it shows 203.0.113.7 from"},
 		"outside the pools":           {spec: other, status: "loadBalancer: {ingress: [{ip: 198.51.100.7}]}"},
 		"pending":                     {spec: other},
 		"assigned to another Service": {spec: other + ", externalIPs: [203.0.113.1]"},
@@ -89,5 +84,29 @@ func TestStatusWarnsAboutOtherClass(t *testing.T) {
 				t.Errorf("got the warning %q, want %q", got, test.want)
 			}
 		})
+	}
+}
+
+// After a change of Herald's class, its former Services keep the Announced condition, although they are unreachable.
+func TestStatusReportsAbandonedService(t *testing.T) {
+	t.Parallel()
+	const service = `{apiVersion: v1, kind: Service,
+ metadata: {name: gateway, namespace: shop, annotations: {metallb.io/ip-allocated-from-pool: %s}},
+ spec: {type: LoadBalancer, loadBalancerClass: example.com/lb},
+ status: {loadBalancer: {ingress: [{ip: %s}]}, conditions: [{type: heraldlb.io/Announced, status: "True"}]}}`
+	for name, test := range map[string]struct {
+		pool, ip string
+		want     bool
+	}{
+		"from this installation's pool":      {"main", "203.0.113.7", true},
+		"from another installation's pool":   {"public", "203.0.113.7", false},
+		"from another pool of the same name": {"main", "198.51.100.7", false},
+	} {
+		c := ctltest.Read(t, ctltest.ThreeNodes(t)+otherClassCluster+fmt.Sprintf(service, test.pool, test.ip))
+		problems := status.New(ctl.NewView(c)).Problems
+		got := strings.Contains(fmt.Sprint(problems), `loadBalancerClass chart value back to "example.com/lb"`)
+		if got != test.want {
+			t.Errorf("%s: got the problems %v", name, problems)
+		}
 	}
 }
