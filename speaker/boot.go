@@ -6,6 +6,7 @@ package speaker
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"os"
 	"time"
@@ -43,15 +44,29 @@ var errRebooted = errors.New("the node has rebooted since it was saved")
 // maxBootTime is how long a node may need from the start of its kernel to that of its speaker.
 const maxBootTime = 5 * time.Minute
 
-// isFirstSinceBoot reports whether this is the first speaker since the node booted. It checks the boot that is recorded
-// in the saved plan. A new Pod has no saved plan, and a power loss can damage it, so it falls back to the uptime.
-func isFirstSinceBoot(savedPlan string, node model.NodeName, uptime time.Duration) bool {
+// isFirstSinceBoot reports whether this is the first speaker since the node booted. A plan that was saved during this
+// boot shows that it is not. Without one, it checks the boot in which the Pod first ran, which bootFile records. For a
+// new Pod, it falls back to the uptime.
+func isFirstSinceBoot(savedPlan, bootFile string, node model.NodeName, uptime time.Duration) bool {
 	f, err := os.Open(savedPlan)
 	if err == nil {
 		defer func() { _ = f.Close() }()
 		_, err = decodeInput(f, node, currentBoot())
 	}
-	return errors.Is(err, errRebooted) || (err != nil && uptime < maxBootTime)
+	podHasRebooted := firstBoot(bootFile) != currentBoot()
+	return err != nil && (podHasRebooted || uptime < maxBootTime)
+}
+
+// firstBoot returns the boot that a file records. If the file is missing or damaged, it records the current one.
+func firstBoot(path string) boot {
+	var first boot
+	text, _ := os.ReadFile(path)
+	if json.Unmarshal(text, &first) == nil {
+		return first
+	}
+	text, _ = json.Marshal(currentBoot()) // cannot fail
+	_ = os.WriteFile(path, text, 0o600)   // the uptime stands in for it
+	return currentBoot()
 }
 
 // kernelUptime returns how long ago the kernel has started.

@@ -93,6 +93,8 @@ type Options struct {
 	// SavedPlan is the file in which the speaker saves the input of its plan, for a restart while the API server is
 	// unreachable. Empty: it saves nothing.
 	SavedPlan string
+	// StateDir is the directory for the small files that must outlive a reboot. Empty: they are next to SavedPlan.
+	StateDir string
 	// SavedPlanMaxAge is how long a saved plan stays valid after the speaker that read it from the API server has
 	// stopped. With 0, it is never used.
 	SavedPlanMaxAge time.Duration
@@ -205,12 +207,15 @@ func (o *Options) connectionHandoffTimeout() time.Duration {
 	return o.ConnectionHandoffTimeout
 }
 
-// stateFile returns the path of a file next to the saved plan, with this extension; empty if nothing is saved.
-func (o *Options) stateFile(extension string) string {
+// stateFile returns the path of a file that must outlive a reboot; empty if nothing is saved.
+func (o *Options) stateFile(name string) string {
+	if o.StateDir != "" {
+		return filepath.Join(o.StateDir, name)
+	}
 	if o.SavedPlan == "" {
 		return ""
 	}
-	return o.SavedPlan + "." + extension
+	return o.SavedPlan + "." + name
 }
 
 // bind returns the gossip address of this speaker. The options must be valid.

@@ -52,6 +52,8 @@ func New(version string) *cobra.Command {
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
 	f.StringVar(&o.SavedPlan, "saved-plan", "",
 		"file in which to save state, so that the speaker can restart without the API server (default: none)")
+	f.StringVar(&o.StateDir, "state-dir", "",
+		"directory for the small files that must outlive a reboot (default: that of --saved-plan)")
 	f.DurationVar(&o.SavedPlanMaxAge, "saved-plan-max-age", 24*time.Hour,
 		"ignore the --saved-plan file if it is older than this; 0 disables the file")
 	f.BoolVar(&o.HealthChecks, "health-checks", true,
