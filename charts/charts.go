@@ -6,6 +6,7 @@ package charts
 import (
 	"cmp"
 	"embed"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -90,7 +91,10 @@ func (b Build) Extract(dir string) error {
 		return err
 	}
 	defaults := strings.ReplaceAll(values, "repository: "+DefaultRegistry+"/", "repository: "+b.registry()+"/")
-	return os.WriteFile(filepath.Join(dir, "values.yaml"), []byte(defaults), 0o600)
+	return errors.Join(
+		os.WriteFile(filepath.Join(dir, "values.yaml"), []byte(defaults), 0o600),
+		os.WriteFile(filepath.Join(dir, "files", "defaults.yaml"), []byte(defaults), 0o600), // for empty keys
+	)
 }
 
 func (b Build) registry() string {

@@ -22,6 +22,7 @@ func TestExtract(t *testing.T) {
 		{release, "Chart.yaml", "\nversion: 1.2.3-rc.1\nappVersion: \"v1.2.3-rc.1\"\n"},
 		{release, "values.yaml", "repository: registry.example.com/lb/speaker\n"},
 		{release, "values.yaml", "repository: registry.example.com/lb/controller\n"},
+		{release, "files/defaults.yaml", "repository: registry.example.com/lb/speaker\n"},
 		{release, "templates/_helpers.tpl", "define"},
 		{clone, "Chart.yaml", "\nappVersion: \"12345e67\"\n"},
 		{clone, "values.yaml", "repository: " + charts.DefaultRegistry + "/speaker\n"},

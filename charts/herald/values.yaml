@@ -1,10 +1,12 @@
 # Default values for the Herald chart. Unknown keys are rejected. Values files for MetalLB's chart are accepted
-# (docs/migrate-from-metallb.md#differences-from-metallb).
+# (docs/migrate-from-metallb.md#differences-from-metallb). An empty key means the default.
+#
+# Some values are null so that the chart can refuse an upgrade that omits them (docs/upgrade.md#upgrade-with-helm).
 
 # -- Overrides the chart name.
-nameOverride: ""
+nameOverride: null
 # -- Overrides the prefix of object names.
-fullnameOverride: ""
+fullnameOverride: null
 # -- Registry credentials: `[{name: ...}]`.
 imagePullSecrets: []
 # -- Labels for all Pods and rendered objects, except CRDs and `extraObjects`.
@@ -19,8 +21,8 @@ global:
   # -- Added to `imagePullSecrets`. Each entry is a Secret name or `{name: ...}`.
   imagePullSecrets: []
 
-# -- Class of the Services to handle. Empty: those without a class.
-loadBalancerClass: ""
+# -- Class of the Services to handle. Null or `""`: those without a class.
+loadBalancerClass: null
 
 # -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default`. `[]` deletes them.
 addresses: null
@@ -61,7 +63,7 @@ crds:
   enabled: true
 
 prometheus:
-  # -- Add `prometheus.io` annotations to the Pods.
+  # -- Add `prometheus.io` annotations to the Pods. A stock annotation job cannot read `secure` metrics.
   scrapeAnnotations: false
   # -- Metrics port.
   metricsPort: 9120
@@ -359,8 +361,8 @@ speaker:
   healthProbePort: 17472
   # -- Also run on control-plane nodes.
   tolerateMaster: true
-  # -- Ignore the `node.kubernetes.io/exclude-from-external-load-balancers` label.
-  ignoreExcludeLB: false
+  # -- Ignore the `node.kubernetes.io/exclude-from-external-load-balancers` label. Null: false.
+  ignoreExcludeLB: null
   # -- Secret with the memberlist key (`secretkey`). Created if missing.
   secretName: ""
   memberlist:
@@ -382,8 +384,8 @@ speaker:
   healthChecks: true
   # -- How long a healthy node keeps its VIPs while its speaker is down. Empty: 30s.
   l2ProxyTimeout: ""
-  # -- Grant `NET_ADMIN` and read access to Pods, for connection handoff, policy routing and egress IPs.
-  netAdmin: false
+  # -- Grant `NET_ADMIN` and read access to Pods, for connection handoff, policy routing and egress IPs. Null: false.
+  netAdmin: null
   # -- With `speaker.netAdmin`, how long a node keeps serving connections after their VIP moves. `0s` disables handoff. Empty: 1h.
   connectionHandoffTimeout: ""
   # -- Maximum packets per second that a node forwards for connection handoff, per IP family. Null: 100000.
@@ -392,7 +394,7 @@ speaker:
   bgpLoopGuard: true
   # -- Pod CIDRs to exempt from egress SNAT, if they differ from the Nodes' `podCIDRs`.
   clusterNetworks: []
-  # -- Maximum ARP packets per second, at least 15. Slows failover. Null: off.
+  # -- Maximum ARP packets per second, at least 15. Slows failover. `0` disables the limit. Null: off.
   l2RateLimit: null
   # -- Answer ping on all L2 VIPs.
   l2AnswerPing: false
@@ -411,8 +413,8 @@ speaker:
   # -- How long saved state stays usable if the API server is unreachable. Empty: 24h.
   savedPlanMaxAge: ""
   excludeInterfaces:
-    # -- Do not announce on interfaces that match `patterns`.
-    enabled: true
+    # -- Do not announce on interfaces that match `patterns`. Null: true.
+    enabled: null
     # -- Regular expressions for the names of the excluded interfaces.
     patterns:
       - ^docker.*
@@ -451,7 +453,7 @@ speaker:
   nodeSelector:
     kubernetes.io/os: linux
   # -- Tolerations.
-  tolerations: []
+  tolerations: null
   # -- Priority class.
   priorityClassName: system-node-critical
   # -- Runtime class.

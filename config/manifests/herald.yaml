@@ -413,7 +413,7 @@ spec:
         app.kubernetes.io/name: herald
       annotations:
         # The patterns are read at start: new ones restart the speakers, one after the other.
-        checksum/excludel2: 5d60d48bfb8f72479d55a34e464c701734a7cbea2a6776c8476402d6affd1bd5
+        checksum/excludel2: 135dad3e9006684db937405b02dd12eb4078f0095e869ebd9f00ad87776c14c0
     spec:
       serviceAccountName: herald-speaker
       # ARP and NDP need the node's own interfaces.
@@ -443,6 +443,7 @@ spec:
             - --health-probe-port=17472
             - --ml-bindport=7946
             - --saved-plan=/var/lib/herald/plan
+            - --state-dir=/var/lib/herald-state
             - --excludel2-config=/etc/herald/excludel2.yaml
           env:
             - name: METALLB_NAMESPACE
@@ -535,6 +536,8 @@ spec:
               readOnly: true
             - name: saved
               mountPath: /var/lib/herald
+            - name: herald-state
+              mountPath: /var/lib/herald-state
       volumes:
         # Made by the controller when missing; the kubelet starts the speaker once it exists.
         - name: memberlist
@@ -546,7 +549,12 @@ spec:
             name: herald-excludel2
             defaultMode: 0444
         # The last plan, for a container that restarts while the API server does not answer. It has no passwords in it.
+        # In memory, it survives a full disk.
         - name: saved
+          emptyDir:
+            medium: Memory
+        # A few small files that must outlive a reboot.
+        - name: herald-state
           emptyDir: {}
 ---
 apiVersion: apps/v1

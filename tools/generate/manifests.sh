@@ -4,6 +4,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
+# Templates cannot read values.yaml, and neither go:embed nor a packaged chart can hold a link to it.
+{
+	echo "# Generated from values.yaml by make generate; do not edit. See templates/_defaults.tpl."
+	grep -v '^ *#\|^$' charts/herald/values.yaml
+} >charts/herald/files/defaults.yaml
+
 out=config/manifests/herald.yaml
 {
 	echo "# Generated from charts/herald by make generate; do not edit."

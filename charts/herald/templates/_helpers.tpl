@@ -298,9 +298,26 @@ request.userInfo.username == 'system:serviceaccount:{{ (first .).Release.Namespa
 {{- if and .Values.controller.deadNodes (include "herald.speakers" .) (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
-{{/* speakers is empty if only the controller runs. After an upgrade with --reuse-values, the value may be missing. */}}
+{{/* speakers is empty if only the controller runs. */}}
 {{- define "herald.speakers" -}}
-{{- if dig "enabled" true .Values.speaker }}true{{ end }}
+{{- if .Values.speaker.enabled }}true{{ end }}
+{{- end }}
+
+{{/* masterTolerations are what speaker.tolerateMaster adds. */}}
+{{- define "herald.masterTolerations" -}}
+- key: node-role.kubernetes.io/control-plane
+  operator: Exists
+  effect: NoSchedule
+- key: node-role.kubernetes.io/master
+  operator: Exists
+  effect: NoSchedule
+{{- end }}
+
+{{/* excludedInterfaces returns the patterns in effect. Null counts as enabled. */}}
+{{- define "herald.excludedInterfaces" -}}
+{{- with .Values.speaker.excludeInterfaces }}
+{{- eq (toString .enabled) "false" | ternary list .patterns | toYaml }}
+{{- end }}
 {{- end }}
 
 {{/* openShift is empty on other platforms. */}}

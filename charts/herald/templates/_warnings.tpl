@@ -54,6 +54,11 @@ MetalLB's chart ignores this too:
 {{- $warnings = append $warnings (printf "%s.resources: a request exceeded its limit and was lowered to match. Set both." $name) }}
 {{- end }}
 {{- end }}
+{{- if not .Values.prometheus.secure }}
+{{- $warnings = append $warnings (printf "prometheus.secure is false: anyone who can reach port %v of a node or a controller can read the metrics. Set it to true to require a token." .Values.prometheus.metricsPort) }}
+{{- else if .Values.prometheus.scrapeAnnotations }}
+{{- $warnings = append $warnings "prometheus.scrapeAnnotations: a stock annotation job cannot read the metrics, which require HTTPS and a token. Do not give that job a token, because it would send it to every annotated Pod. Use a job of its own (docs/monitoring.md#scrape-without-a-monitor)." }}
+{{- end }}
 {{- if ((.Values.speaker.resources).limits).cpu }}
 {{- $warnings = append $warnings "speaker.resources.limits.cpu: throttling can delay heartbeats and BFD packets. Consider removing the limit." }}
 {{- end }}

@@ -6,6 +6,7 @@ and advertisement of the cluster, in place when the release is uninstalled.
 Argo CD reports a CRD as Degraded until it is established, and does not notice when that changes. Without
 "ignore-healthcheck", a new Application can stay Degraded for minutes. The controller is not ready without the CRDs anyway.
 */}}
+{{- include "herald.applyDefaults" . }}
 {{- if .Values.crds.enabled }}
 {{- range $path, $_ := .Files.Glob "files/crds/*_*.yaml" }}
 {{ $.Files.Get $path | replace "\nmetadata:\n  annotations:\n" "\nmetadata:\n  annotations:\n    argocd.argoproj.io/ignore-healthcheck: \"true\"\n    helm.sh/resource-policy: keep\n" }}

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- with .Values.prometheus.grafanaDashboard }}
 {{- if .enabled }}
 # Grafana's sidecar finds it by its labels, and loads it.

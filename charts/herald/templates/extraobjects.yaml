@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- range .Values.extraObjects }}
 ---
 {{- if kindIs "string" . }}

@@ -2,6 +2,7 @@
 MetalLB values that would be harmful to ignore. They are rejected here because the schema cannot give advice.
 _warnings.tpl lists the values that are ignored.
 */}}
+{{- include "herald.applyDefaults" . }}
 {{- $v := .Values }}
 {{- $errors := list }}
 {{- range list "configInline" "existingConfigMap" }}

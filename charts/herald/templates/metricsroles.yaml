@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if and .Values.rbac.create .Values.prometheus.secure }}
 {{- $name := include "herald.fullname" . }}
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- with .Values.networkpolicies }}
 {{- if .enabled }}
 apiVersion: networking.k8s.io/v1

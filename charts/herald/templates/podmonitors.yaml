@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- $m := .Values.prometheus.podMonitor }}
 {{- if $m.enabled }}
 {{- range $component := list "controller" "speaker" }}

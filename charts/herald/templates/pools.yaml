@@ -2,6 +2,7 @@
 This file renders nothing. The controller creates the pools and other objects in the values, so these checks catch mistakes
 that would otherwise only appear in its log.
 */}}
+{{- include "herald.applyDefaults" . }}
 {{- $kinds := include "herald.objectKinds" . | fromYaml }}
 {{- /* The value that defines each object, by "kind name". */}}
 {{- $definedBy := dict }}

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- $p := .Values.prometheus }}
 {{- if and .Values.rbac.create $p.rbacPrometheus $p.serviceAccount (or $p.podMonitor.enabled ($p.serviceMonitor).enabled) }}
 apiVersion: rbac.authorization.k8s.io/v1

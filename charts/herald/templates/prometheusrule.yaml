@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- /* Alerts that MetalLB also has keep its names. Each alert needs a section in docs/monitoring.md#alerts. */}}
 {{- $r := .Values.prometheus.prometheusRule | default dict }}
 {{- $runbook := printf "%s/blob/%s/docs/monitoring.md" .Chart.Home .Chart.AppVersion }}

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if .Values.controller.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- $m := .Values.prometheus.serviceMonitor | default dict }}
 {{- if $m.enabled }}
 {{- range $component := list "controller" "speaker" }}

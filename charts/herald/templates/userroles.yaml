@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if and .Values.rbac.create .Values.rbac.aggregate }}
 {{- $name := include "herald.fullname" . }}
 {{- /* Who may edit a namespace may reserve addresses for its Services; quotas of a pool limit how many. */}}

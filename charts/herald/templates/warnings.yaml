@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if and .Values.warnings (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
 {{- /* Herald does not read the configuration of other namespaces, so no status can say that it has no effect. */}}
 {{- $name := printf "%s-other-namespaces" (include "herald.fullname" .) }}

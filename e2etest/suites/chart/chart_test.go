@@ -294,7 +294,7 @@ func TestMemoryLimit(t *testing.T) {
 			t.Errorf("%s: GOMEMLIMIT does not follow the limit: %+v", name, c.Env)
 		}
 	}
-	controller, speaker = pods(t, render(t, "--set", "controller.resources.limits=null,speaker.resources=null"))
+	controller, speaker = pods(t, render(t, "--set", "controller.resources.limits=null,speaker.resources.limits.memory=null"))
 	if env(controller, "GOMEMLIMIT")+env(speaker, "GOMEMLIMIT") != "" {
 		t.Error("GOMEMLIMIT is set without a limit: it would be the memory of the node")
 	}

@@ -159,7 +159,7 @@ func (s *Status) checkSavedPlans(v *ctl.View) {
 	for _, node := range currentSpeakers(v) {
 		if why := v.SpeakerState(string(node)).SaveError; why != "" {
 			s.problem(onNode(kindSpeaker, string(node)), "", "it cannot save its plan, which it needs to restart "+
-				"without the API server: check that the kubelet's disk is writable and has space (%s)", why)
+				"without the API server: check the volume that holds it (%s)", why)
 		}
 	}
 }

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if include "herald.deadNodes" . }}
 {{- /* RBAC cannot limit a right to one condition. With the address of a Pod, the controller's token could redirect traffic. */}}
 {{- $name := printf "%s-pod-readiness" (include "herald.fullname" .) }}

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- $c := .Values.controller }}
 {{- $metricsSecret := include "herald.metricsSecret" (dict "root" . "name" "controller") }}
 apiVersion: apps/v1

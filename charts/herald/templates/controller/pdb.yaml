@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- $budget := .Values.controller.podDisruptionBudget | default dict }}
 {{- if $budget.enabled }}
 apiVersion: policy/v1

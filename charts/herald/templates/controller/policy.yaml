@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if include "herald.policies" . }}
 {{- /* RBAC gives the right to write a whole object, or to create any. This policy lists what the controller does with each right. */}}
 {{- $name := printf "%s-controller" (include "herald.fullname" .) }}
@@ -53,7 +54,7 @@ spec:
     - message: Herald may assign IPs only to LoadBalancer Services of its class
       expression: >-
         variables.resource != 'services' || variables.new.?status.?loadBalancer.?ingress == variables.old.?status.?loadBalancer.?ingress ||
-        variables.old.spec.type == 'LoadBalancer' && variables.old.spec.?loadBalancerClass.orValue('') == {{ .Values.loadBalancerClass | toJson }}
+        variables.old.spec.type == 'LoadBalancer' && variables.old.spec.?loadBalancerClass.orValue('') == {{ .Values.loadBalancerClass | default "" | toJson }}
     - message: Herald may create only the Secret with the memberlist key
       expression: >-
         variables.resource != 'secrets' ||

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- $objects := include "herald.objectNames" . | fromJson }}
 {{- if and $objects (include "herald.policies" .) }}
 {{- /* RBAC cannot limit deletion to the objects that were removed from the values, because their names are gone. */}}

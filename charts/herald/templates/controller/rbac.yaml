@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if .Values.rbac.create }}
 {{- $name := printf "%s-controller" (include "herald.fullname" .) }}
 {{- $subjects := list (dict "kind" "ServiceAccount" "name" (include "herald.controllerServiceAccount" .) "namespace" .Release.Namespace) }}

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- with include "herald.valuesHash" . }}
 {{- /* A controller Pod with a different --chart-values-hash is from another revision, and does not apply its values. */}}
 apiVersion: v1

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -10,4 +11,4 @@ data:
   # Without this file a speaker uses the default patterns, so "none" is an empty list here and not an absent file.
   excludel2.yaml: |-
     announcedInterfacesToExclude:
-      {{- ternary .Values.speaker.excludeInterfaces.patterns list .Values.speaker.excludeInterfaces.enabled | toYaml | nindent 6 }}
+      {{- include "herald.excludedInterfaces" . | nindent 6 }}

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if include "herald.speakers" . }}
 {{- $s := .Values.speaker }}
 {{- $metricsSecret := include "herald.metricsSecret" (dict "root" . "name" "speaker") }}
@@ -26,7 +27,7 @@ spec:
         {{- include "herald.podLabels" (dict "root" . "name" "speaker" "labels" $s.labels) | nindent 8 }}
       annotations:
         # The patterns are read at start: new ones restart the speakers, one after the other.
-        checksum/excludel2: {{ toJson $s.excludeInterfaces | sha256sum }}
+        checksum/excludel2: {{ include "herald.excludedInterfaces" . | sha256sum }}
         {{- with include "herald.podAnnotations" (dict "component" $s "root" .) }}
         {{- . | nindent 8 }}
         {{- end }}
@@ -56,12 +57,7 @@ spec:
       {{- if or $s.tolerateMaster $s.tolerations }}
       tolerations:
         {{- if $s.tolerateMaster }}
-        - key: node-role.kubernetes.io/control-plane
-          operator: Exists
-          effect: NoSchedule
-        - key: node-role.kubernetes.io/master
-          operator: Exists
-          effect: NoSchedule
+        {{- include "herald.masterTolerations" . | nindent 8 }}
         {{- end }}
         {{- with $s.tolerations }}
         {{- toYaml . | nindent 8 }}
@@ -154,6 +150,7 @@ spec:
             {{- with $s.savedPlanMaxAge }}
             - --saved-plan-max-age={{ . }}
             {{- end }}
+            - --state-dir=/var/lib/herald-state
             - --excludel2-config=/etc/herald/excludel2.yaml
             {{- with $s.extraArgs }}
             {{- toYaml . | nindent 12 }}
@@ -239,6 +236,8 @@ spec:
             {{- end }}
             - name: saved
               mountPath: /var/lib/herald
+            - name: herald-state
+              mountPath: /var/lib/herald-state
             {{- with $s.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -262,7 +261,12 @@ spec:
             defaultMode: 0400
         {{- end }}
         # The last plan, for a container that restarts while the API server does not answer. It has no passwords in it.
+        # In memory, it survives a full disk.
         - name: saved
+          emptyDir:
+            medium: Memory
+        # A few small files that must outlive a reboot.
+        - name: herald-state
           emptyDir: {}
         {{- with $s.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if include "herald.policies" . }}
 {{- /* All speakers have the same ServiceAccount. But the token of a Pod names its node, so a speaker can report only on that node. */}}
 {{- $name := printf "%s-speaker" (include "herald.fullname" .) }}

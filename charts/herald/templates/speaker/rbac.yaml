@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if and .Values.rbac.create (include "herald.speakers" .) }}
 {{- $name := printf "%s-speaker" (include "herald.fullname" .) }}
 {{- $subjects := list (dict "kind" "ServiceAccount" "name" (include "herald.speakerServiceAccount" .) "namespace" .Release.Namespace) }}

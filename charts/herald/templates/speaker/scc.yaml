@@ -1,3 +1,4 @@
+{{- include "herald.applyDefaults" . }}
 {{- if and .Values.rbac.create (include "herald.speakers" .) (include "herald.openShift" .) }}
 {{- /* It allows what the DaemonSet asks for, and only to the account of the speakers. */}}
 apiVersion: security.openshift.io/v1
