@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 # A tag or a commit. The release workflow updates it.
-previous=b857e2fccac1a9534ecc79a3ceb22fd6236b420c
+previous=f4be7e6c24bfbdf0f62e8b574005056f54622b20
 
 if ! git cat-file -e "$previous^{commit}" 2>/dev/null; then
 	echo "no upgrade is tested: this clone lacks the previous release, $previous. To get it: git fetch --unshallow --tags" >&2
