@@ -25,16 +25,42 @@ func TestStoredPlans(t *testing.T) {
 	t.Parallel()
 	stored.ForEachBuild(t, func(t *testing.T, b stored.Build) {
 		header, input, lines := readStoredPlan(t, b)
+		storedInput, storedServices := replay(t, lines)
 		services := input.Snapshot.WithServices(input.Services).Services
-		if len(services) == 0 || len(services) != len(lines)-1 {
-			t.Fatalf("%d Services were stored, and %d read", len(lines)-1, len(services))
+		if len(services) == 0 || len(services) != len(storedServices) {
+			t.Fatalf("%d Services were stored, and %d read", len(storedServices), len(services))
 		}
-		header.planInput = input
 		stored.WantWhole(t, lines[0], header)
-		for i, svc := range services {
-			stored.WantWhole(t, lines[i+1], svc)
+		header.planInput = input
+		stored.WantWhole(t, storedInput, header)
+		for _, svc := range services {
+			stored.WantWhole(t, storedServices[svc.Key], svc)
 		}
 	})
+}
+
+// replay returns the JSON values of a saved plan that no later one replaces: the input, and each Service.
+func replay(t *testing.T, lines [][]byte) (input []byte, services map[model.ServiceKey][]byte) {
+	t.Helper()
+	input, services = lines[0], map[model.ServiceKey][]byte{}
+	for _, line := range lines[1:] {
+		var change struct {
+			Key     model.ServiceKey
+			Deleted bool
+			Input   json.RawMessage
+		}
+		switch err := json.Unmarshal(line, &change); {
+		case err != nil:
+			t.Fatal(err)
+		case change.Input != nil:
+			input = change.Input
+		case change.Deleted:
+			delete(services, change.Key)
+		default:
+			services[change.Key] = line
+		}
+	}
+	return input, services
 }
 
 // The statuses, conditions and annotations of an earlier build must mean what they meant to that build, whose saved
@@ -52,6 +78,13 @@ func TestStoredObjects(t *testing.T) {
 			// These come from conditions that a speaker does not cache.
 			cmpopts.IgnoreFields(model.Service{}, "Foreign"),
 			cmpopts.IgnoreFields(model.IPRecord{}, "Since"),
+			// Unless a Service is Local, a speaker needs to know only whether it has endpoints.
+			cmpopts.AcyclicTransformer("anyEndpoint", func(svc model.Service) model.Service {
+				if !svc.Local && len(svc.Endpoints) > 0 {
+					svc.Endpoints = []model.NodeEndpoints{{Count: 1}}
+				}
+				return svc
+			}),
 		}
 		for _, svc := range now.Services {
 			if svc.Foreign {
@@ -68,7 +101,7 @@ func TestStoredObjects(t *testing.T) {
 }
 
 // readStoredPlan decodes a build's saved plan as if the node had not rebooted since. It also returns the JSON values
-// in the file: the header, and then the Services.
+// in the file: the header, and then the Services and other changes.
 func readStoredPlan(t *testing.T, b stored.Build) (header savedHeader, input planInput, lines [][]byte) {
 	t.Helper()
 	file := b.File(t, "plan.gz")
