@@ -83,6 +83,7 @@ func TestOpenShiftConstraints(t *testing.T) {
 			want["volumes"] = append(want["volumes"], kind)
 		}
 		slices.Sort(want["volumes"])
+		want["volumes"] = slices.Compact(want["volumes"])
 		for field, list := range want {
 			got, _, err := unstructured.NestedStringSlice(constraints(objs), field)
 			if diff := cmp.Diff(list, got); diff != "" || err != nil {
