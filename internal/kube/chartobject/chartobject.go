@@ -74,8 +74,8 @@ func IsCurrent(stored, want metav1.Object) bool {
 // CreatedFor returns the value for which the controller created an object, or "" if there is none. A user's copy has
 // none: it has the labels of the original, but another name.
 //
-// Early builds labeled a shorthand's objects as entries of the lists. So an object that looks like a shorthand's belongs
-// to that shorthand, unless it is marked as listed.
+// Early builds labeled a shorthand's objects as entries of the lists. So an object that looks like a shorthand's
+// belongs to that shorthand, unless it is marked as listed.
 func CreatedFor(object metav1.Object) string {
 	labels := object.GetLabels()
 	isOriginal := strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName()))
