@@ -65,6 +65,7 @@ func (in *allocationInput) view(opts snapshot.Options, contested map[model.Servi
 	built, problems := snapshot.Build(objs, opts)
 	for i := range built.Services {
 		built.Services[i].Contested = contested[built.Services[i].Key]
+		built.Services[i].Losing = in.losing.Has(built.Services[i].Key)
 	}
 	config, services := in.withFrozenPools(built).Split()
 	snap := in.forAllocator(services).Snapshot(config)

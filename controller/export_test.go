@@ -24,9 +24,10 @@ func NewPlanner(opts snapshot.Options) Planner {
 // Plan returns the writes of a reconcile, and the remembered IPs as a plan of the whole cluster would get them. It
 // does not record accepted versions, so an invalid edit takes effect.
 func (p Planner) Plan(
-	objs snapshot.Objects, tables snapshot.Tables, memos model.Memos, inFlight []status.InFlight, now time.Time,
+	objs snapshot.Objects, tables snapshot.Tables, memos model.Memos, inFlight []status.InFlight,
+	losing sets.Set[model.ServiceKey], now time.Time,
 ) ([]status.Write, []model.Remembered) {
-	in := allocationInput{objs: objs, services: tables.Services, memos: memos, inFlight: inFlight, now: now}
+	in := allocationInput{objs: objs, services: tables.Services, memos: memos, inFlight: inFlight, losing: losing, now: now}
 	p.planner.update(in)
 	p.planner.converted.Accepted = nil
 	return p.planner.decide().writes, in.forAllocator(model.Services{}).Snapshot(&model.Snapshot{}).Remembered
@@ -49,6 +50,9 @@ func (r *Revocations) Hold(
 ) ([]status.Write, sets.Set[model.ServiceKey]) {
 	return r.hold(writes, objs.Pools, now)
 }
+
+// Losing returns the Services that the latest plan takes a working IP from.
+func (r *Revocations) Losing() sets.Set[model.ServiceKey] { return r.losing() }
 
 // NextDue returns when a held revocation is due, or the zero time.
 func (r *Revocations) NextDue(now time.Time) time.Time { return r.nextDue(now) }

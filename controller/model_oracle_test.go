@@ -278,7 +278,7 @@ func (o *oracle) mayRevoke(s svc, a netip.Addr) bool {
 	}
 	return slices.ContainsFunc(o.servicesByAge, func(t svc) bool {
 		keeps := o.planAssigns(t, a) && slices.Contains(assigned(t), a)
-		return takesPrecedence(t, s) && keeps && !mayShare(t.intent, s.intent)
+		return o.takesPrecedence(t, s) && keeps && !mayShare(t.intent, s.intent)
 	})
 }
 

@@ -81,6 +81,7 @@ type view struct {
 	at          time.Time
 	progress    progress
 	losingSince map[types.UID]time.Time
+	losing      sets.Set[model.ServiceKey] // according to the previous plan
 }
 
 func (r *view) objects(states map[string]storedState) snapshot.Objects {
@@ -233,10 +234,15 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	var config snapshot.Objects
 	config, r.tables = controller.SplitTables(objs, r.tables)
 	var writes []status.Write
-	writes, b.remembered = r.planner.Plan(config, r.tables, r.memory.Track(r.tables.Services, w.now), open, w.now)
+	b.losing = r.revocations.Losing()
+	memos := r.memory.Track(r.tables.Services, w.now)
+	writes, b.remembered = r.planner.Plan(config, r.tables, memos, open, b.losing, w.now)
 	b.deletions = r.knownDeletions(b.services)
 	snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: heraldNamespace})
 	snap.Remembered = b.remembered
+	for i := range snap.Services {
+		snap.Services[i].Losing = b.losing.Has(snap.Services[i].Key)
+	}
 	w.mutateSnapshot(&snap)
 	b.plan = ipam.Plan(snap)
 	for i := range b.plan.Services {

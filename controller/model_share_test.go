@@ -33,9 +33,12 @@ func sharingChanged(s svc) bool {
 }
 
 // takesPrecedence reports whether t keeps an address rather than s, if they cannot share it.
-func takesPrecedence(t, s svc) bool {
+func (o *oracle) takesPrecedence(t, s svc) bool {
 	if sharingChanged(t) != sharingChanged(s) {
 		return sharingChanged(s)
+	}
+	if sharingChanged(s) && o.losing.Has(keyOf(t.intent)) != o.losing.Has(keyOf(s.intent)) {
+		return o.losing.Has(keyOf(s.intent))
 	}
 	return compareAge(t, s) < 0
 }

@@ -21,6 +21,8 @@ import (
 const (
 	// revocationGrace is how long the cause of a revocation must last. It is also how long a confirmation is valid.
 	revocationGrace = 2 * time.Second
+	// confirmationPause is the shortest time between two attempts to confirm, which cost a request for each kind.
+	confirmationPause = time.Second
 	// maxConfirmedNamespaces is how many namespaces a confirmation lists one by one, instead of the whole cluster.
 	maxConfirmedNamespaces = 20
 )
@@ -42,6 +44,8 @@ type revocations struct {
 	pools []*v1beta1.IPAddressPool
 	// The latest confirmation began at confirmedFrom, and is valid until confirmedUntil.
 	confirmedFrom, confirmedUntil time.Time
+	// pausedUntil is when the next attempt to confirm may begin.
+	pausedUntil time.Time
 }
 
 // hold splits the writes of a plan into those that may be sent now, and the Services whose writes must wait.
@@ -81,29 +85,43 @@ func sameSpec(a, b *v1beta1.IPAddressPool) bool {
 	return a.Name == b.Name && a.UID == b.UID && a.Generation == b.Generation
 }
 
+// losing returns the Services that the latest plan takes a working IP from, whether or not that is confirmed.
+func (r *revocations) losing() sets.Set[model.ServiceKey] {
+	keys := sets.New[model.ServiceKey]()
+	for id := range r.since {
+		keys.Insert(id.key)
+	}
+	return keys
+}
+
 // isConfirmed reports whether a revocation that has waited since the given time may take effect.
 func (r *revocations) isConfirmed(since, now time.Time) bool {
 	return !r.confirmedFrom.Before(since.Add(revocationGrace)) && now.Before(r.confirmedUntil)
 }
 
-// nextDue returns when the first of the held revocations needs a confirmation, or the zero time if none is held.
+// nextDue returns when the first of the held revocations can be confirmed, or the zero time if none is held.
 func (r *revocations) nextDue(now time.Time) (due time.Time) {
 	for _, since := range r.since { // in any order
 		if !r.isConfirmed(since, now) {
 			due = pace.Earlier(due, since.Add(revocationGrace))
 		}
 	}
+	if !due.IsZero() && due.Before(r.pausedUntil) {
+		return r.pausedUntil
+	}
 	return due
 }
 
 // confirm calls catchUp if a revocation has waited long enough. The next plan must be made from the cache as catchUp
-// leaves it. The revocations that are still in that plan then take effect.
+// leaves it. The revocations that are still in that plan then take effect. After an error, they stay held.
 func (r *revocations) confirm(now func() time.Time, catchUp func() error) error {
 	started := now()
 	if due := r.nextDue(started); due.IsZero() || started.Before(due) {
 		return nil
 	}
-	if err := catchUp(); err != nil {
+	err := catchUp()
+	r.pausedUntil = now().Add(confirmationPause)
+	if err != nil {
 		return err
 	}
 	r.confirmedFrom = started
@@ -111,12 +129,12 @@ func (r *revocations) confirm(now func() time.Time, catchUp func() error) error 
 	return nil
 }
 
-// kindsToConfirm returns the argument of CatchUp for the held revocations. If it can, it limits the Services to the
-// namespaces that use the IPs at stake, so that a tenant cannot make the controller list all Services every two seconds.
-func kindsToConfirm(planned []model.Service, held sets.Set[model.ServiceKey]) []client.Object {
+// kindsToConfirm returns the argument of CatchUp for the revocations from the losing Services. If it can, it limits the
+// Services to the namespaces that use the IPs at stake, so that a tenant cannot make the controller list all of them.
+func kindsToConfirm(planned []model.Service, losing sets.Set[model.ServiceKey]) []client.Object {
 	atStake := sets.New[netip.Addr]()
 	for i := range planned {
-		if held.Has(planned[i].Key) {
+		if losing.Has(planned[i].Key) {
 			atStake.Insert(planned[i].Assigned...)
 		}
 	}

@@ -37,6 +37,10 @@ type slipCluster struct {
 	memos      memoStore
 	// onCatchUp updates the cache. It may be nil.
 	onCatchUp func() error
+	// caughtUp has the kinds of each call of CatchUp.
+	caughtUp [][]client.Object
+	// rejecting makes all writes fail.
+	rejecting bool
 	next      time.Time // of the reconcile that the controller has asked for
 	wrote     bool
 	// changes has a line for each change of a Service's IPs since the last call of expect.
@@ -59,7 +63,8 @@ func (c *slipCluster) restart() {
 	c.controller.memory = memory.New(10*time.Minute, &c.memos)
 }
 
-func (c *slipCluster) CatchUp(context.Context, []client.Object) error {
+func (c *slipCluster) CatchUp(_ context.Context, kinds []client.Object) error {
+	c.caughtUp = append(c.caughtUp, kinds)
 	if c.onCatchUp == nil {
 		return nil
 	}
@@ -70,7 +75,7 @@ func (c *slipCluster) CatchUp(context.Context, []client.Object) error {
 func (c *slipCluster) Apply(_ context.Context, writes []status.Write) kube.Outcome {
 	for _, w := range writes {
 		before, isService := w.Object.(*corev1.Service)
-		if !isService {
+		if !isService || c.rejecting {
 			continue
 		}
 		after := patchedService(c.t, w)
@@ -100,7 +105,7 @@ func (c *slipCluster) reconcile() {
 		c.wrote = false
 		again, err := reconcileOnce(c.t, c.controller)
 		if err != nil {
-			again = time.Second
+			c.t.Fatal(err)
 		}
 		c.next = time.Now().Add(again)
 	}
@@ -160,6 +165,7 @@ func (c *slipCluster) setService(name string, settings ...string) {
 func (c *slipCluster) begin() {
 	c.wait(time.Minute)
 	c.changes = nil
+	c.caughtUp = nil
 	c.started = time.Now()
 }
 
@@ -218,6 +224,14 @@ func TestSlips(t *testing.T) {
 		},
 		"etcd is restored, and the relist is slow": {
 			steps: func(c *slipCluster) { c.restoredWithoutPool(30 * time.Second) },
+		},
+		"a new Service comes while a revocation cannot be confirmed": {
+			steps: func(c *slipCluster) {
+				c.restoredWithoutPool(30 * time.Second)
+				c.wait(10 * time.Second)
+				c.setService("new")
+			},
+			want: []string{"10s new [198.51.100.1]"},
 		},
 		"a pool is deleted": {
 			steps: func(c *slipCluster) {
@@ -288,6 +302,14 @@ func TestSlips(t *testing.T) {
 			steps: func(c *slipCluster) {
 				c.sharedIP()
 				c.setService("tcp", "allow-shared-ip=new")
+			},
+			want: []string{"2s tcp [192.0.2.1] Warning"},
+		},
+		"a sharing key is changed, and the other Service is edited meanwhile": {
+			steps: func(c *slipCluster) {
+				c.sharedIP()
+				c.setService("tcp", "allow-shared-ip=new")
+				c.setService("udp", "port=SCTP")
 			},
 			want: []string{"2s tcp [192.0.2.1] Warning"},
 		},
@@ -415,24 +437,45 @@ func TestCalledOffRevocationIsNotRemembered(t *testing.T) {
 // A revocation whose write keeps failing is not sent on an old confirmation: etcd may have been restored since.
 func TestConfirmationExpires(t *testing.T) {
 	t.Parallel()
-	now := time.Now()
-	clock := func() time.Time { return now }
-	writes := []status.Write{{Object: service("web", "main"), Provisional: true}}
-	var r revocations
-	var got []string
-	for range 6 {
-		confirmed := false
-		_ = r.confirm(clock, func() error {
-			confirmed = true
-			return nil
-		})
-		ready, _ := r.hold(writes, nil, now)
-		got = append(got, fmt.Sprint(confirmed, " ", len(ready)))
-		now = now.Add(time.Second)
-	}
-	if diff := cmp.Diff([]string{"false 0", "false 0", "true 1", "false 1", "true 1", "false 1"}, got); diff != "" {
-		t.Errorf("confirmed, and writes sent (-want +got):\n%s", diff)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlipCluster(t)
+		c.twoPools()
+		c.rejecting = true
+		c.setPool("main", "")
+		for range 7 {
+			c.wait(time.Second)
+			c.reconcile()
+		}
+		if len(c.caughtUp) != 3 {
+			t.Errorf("%d confirmations in 7 seconds, want 3", len(c.caughtUp))
+		}
+		for i, kinds := range c.caughtUp {
+			if !slices.ContainsFunc(kinds, func(kind client.Object) bool { return kind.GetNamespace() == "shop" }) {
+				t.Errorf("confirmation %d leaves out the Service", i+1)
+			}
+		}
+	})
+}
+
+// A tenant who causes one revocation after the other does not cause as many confirmations.
+func TestConfirmationsArePaced(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlipCluster(t)
+		c.twoServices()
+		for i := range 5 {
+			c.setService(fmt.Sprint("tenant-", i))
+		}
+		c.begin()
+		for i := range 5 {
+			c.setService(fmt.Sprint("tenant-", i), "loadBalancerIPs=192.0.2.0")
+			c.wait(100 * time.Millisecond)
+		}
+		c.wait(time.Minute)
+		if len(c.caughtUp) != 2 || len(c.changes) != 5 {
+			t.Errorf("%d confirmations for the changes %q, want 2 for 5", len(c.caughtUp), c.changes)
+		}
+	})
 }
 
 func TestKindsToConfirm(t *testing.T) {

@@ -29,7 +29,7 @@ func (v *View) FormerIPHints() map[model.ServiceKey]string {
 	ways := map[model.ServiceKey]wayBack{}
 	for _, former := range v.Snapshot.Remembered {
 		svc, exists := v.Service(former.Key)
-		if !exists || len(svc.Request.Addresses) > 0 { // a Service that requests IPs has chosen them
+		if !exists || !former.Displaced || len(svc.Request.Addresses) > 0 { // a Service that requests IPs has chosen them
 			continue
 		}
 		former.Addresses = former.Lost()
@@ -67,7 +67,7 @@ func (v *View) wayBack(svc *model.Service, former model.Remembered) wayBack {
 		}
 		if current := slices.IndexFunc(way.ips, inFamily); current >= 0 {
 			way.ips[current] = ip
-		} else if way.sharer != nil && former.Displaced { // otherwise the controller assigns it by itself
+		} else if way.sharer != nil { // otherwise the controller assigns it by itself
 			way.ips = append(way.ips, ip)
 		}
 	}

@@ -121,12 +121,13 @@ func (c *Cache) listVersions(ctx context.Context, kind *cachedKind, namespace st
 // reachedBy reports whether a cache is at least as recent as the list. before is the cache before the list was
 // requested.
 //
-// Each object must be as listed, or have been edited since. An edit shows in that the cache has received a change of
-// the object, and has passed the list's version. So an object that is edited all the time holds nobody up.
+// Each object must be as listed, or have been edited since: the cache has passed the list's version, and has received a
+// change of the object on the way. So an object that is edited all the time holds nobody up.
 func (live versions) reachedBy(before, cached versions) bool {
 	isCurrent := func(key client.ObjectKey) bool {
-		edited := cached.objects[key] != before.objects[key] && cached.list >= live.list
-		return cached.objects[key] == live.objects[key] || edited
+		// An object that was created and deleted in the meantime shows only in the list.
+		changed := cached.objects[key] != before.objects[key] || parseVersion(live.objects[key]) > before.list
+		return cached.objects[key] == live.objects[key] || (changed && cached.list >= live.list)
 	}
 	for _, objects := range []map[client.ObjectKey]string{live.objects, cached.objects} {
 		for key := range objects { // in any order

@@ -56,6 +56,7 @@ func TestReached(t *testing.T) {
 		{"one that is gone", lagging, versionsAt(9, "a=7", "b=9", "c=8"), false},
 		{"a newer version", lagging, versionsAt(101, "a=7", "b=101"), true},
 		{"one that was deleted since", lagging, versionsAt(102, "b=9", "d=101"), true},
+		{"one that has come and gone", lagging, versionsAt(102, "a=7"), true},
 		{"before the relist after a restore", restored, restored, false},
 		{"the same, with an edit after the backup", versionsAt(900, "a=7", "b=900"), versionsAt(900, "a=7", "b=900"), false},
 		{"a watch that has missed the restore", restored, versionsAt(901, "a=7", "c=901"), false},

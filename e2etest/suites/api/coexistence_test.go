@@ -43,7 +43,7 @@ func TestIPsOfOtherServices(t *testing.T) {
 	c.patch(t, services, "default", "legacy", `{"spec":{"externalIPs":["192.168.2.132"]}}`)
 	c.patch(t, services, "default", "edge", ingressPatch("192.168.2.135"), "status")
 	c.waitForIP(t, "waits", "192.168.2.130")
-	c.waitForReconcile(t)
+	c.waitForRevocations(t)
 	c.waitForIP(t, "web", "192.168.2.132")
 	c.waitForIP(t, "itself", "192.168.2.135")
 }

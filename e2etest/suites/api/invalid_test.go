@@ -100,7 +100,7 @@ func TestInvalidObjects(t *testing.T) {
 		`^False PoolOverlap .*generation 1, stays in effect`)
 	c.applyService(t, "default", "after-edit", "metallb.io/address-pool: good-pool")
 	c.waitForAllocation(t, "default", "after-edit", "192.168.2.160")
-	c.waitForReconcile(t)
+	c.waitForRevocations(t)
 	c.waitForAllocation(t, "default", "my-lb", "192.168.2.128")
 	c.waitForAllocation(t, "default", "right", "192.168.2.129")
 	c.changePool(t, "good-pool", `{"spec":{"addresses":["192.168.2.160/28"]}}`)
@@ -206,7 +206,7 @@ func TestClusterOwnedIPsExcluded(t *testing.T) {
 
 	// A Service that matches no pool keeps the IP that another load balancer assigned.
 	c.changePool(t, "lan", `{"spec":{"serviceAllocation":{"namespaces":["red"]}}}`)
-	c.waitForReconcile(t)
+	c.waitForRevocations(t)
 	c.requireStableIPs(t)
 	c.applyService(t, "default", "by-f5", "")
 	c.patch(t, services, "default", "by-f5", `{"status":{"loadBalancer":{"ingress":[{"ip":"192.168.2.77"}]}}}`,

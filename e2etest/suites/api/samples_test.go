@@ -103,7 +103,7 @@ func (c *cluster) checkSampleQuota(t *testing.T) {
 	c.changePool(t, "shared", `{"spec":{"quotas":[{"namespaces":["shop"],"ipv4":9}]}}`)
 	c.waitForAllocation(t, "shop", "web-6", "192.168.2.167")
 	c.changePool(t, "shared", `{"spec":{"quotas":[{"ipv4":1}]}}`)
-	c.waitForReconcile(t)
+	c.waitForRevocations(t)
 	c.waitForField(t, pools, heraldNamespace, "shared", "{.status.assignedIPv4}", `^7$`)
 	c.waitForAllocation(t, "shop", "web-6", "192.168.2.167")
 	c.changePool(t, "shared", `{"spec":{"quotas":null}}`)

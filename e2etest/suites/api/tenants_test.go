@@ -290,7 +290,7 @@ func (c *tenants) create(t *testing.T, client kubernetes.Interface, ns string, s
 // checkVictimKeptIP fails if any event shows the victim without its IP.
 func (c *tenants) checkVictimKeptIP(t *testing.T, name, address string, seen <-chan watch.Event) {
 	t.Helper()
-	c.waitForReconcile(t)
+	c.waitForRevocations(t)
 	c.patch(t, services, "shop", name, `{"metadata":{"annotations":{"last":"change"}}}`)
 	for e := range seen {
 		s, ok := e.Object.(*corev1.Service)

@@ -133,8 +133,19 @@ func (c *cluster) changePool(t *testing.T, name, patch string) {
 		fmt.Sprintf("^%d$", u.GetGeneration()))
 }
 
-// markers numbers the Services that waitForReconcile creates.
+const markerPrefix = "marker-"
+
+// markers numbers the Services that createMarker creates.
 var markers atomic.Int32
+
+// createMarker creates a Service that gets no IP, and returns its name.
+func (c *cluster) createMarker(t *testing.T) string {
+	t.Helper()
+	name := fmt.Sprint(markerPrefix, markers.Add(1))
+	c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Service, metadata: {name: %s, annotations: {metallb.io/address-pool: none}},
+spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, ports: [{port: 80}]}}`, name))
+	return name
+}
 
 // waitForReconcile waits until the controller has processed all Service changes so far. Use it instead of sleeping
 // before asserting that something did not happen. It creates two marker Services, which get no IP. Events arrive in
@@ -143,18 +154,21 @@ var markers atomic.Int32
 func (c *cluster) waitForReconcile(t *testing.T) {
 	t.Helper()
 	for range 2 {
-		name := fmt.Sprint("marker-", markers.Add(1))
-		c.apply(
-			t,
-			fmt.Sprintf(
-				`{apiVersion: v1, kind: Service, metadata: {name: %s, annotations: {metallb.io/address-pool: none}},
-spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, ports: [{port: 80}]}}`,
-				name,
-			),
-		)
+		name := c.createMarker(t)
 		c.waitForField(t, services, "default", name, allocatedCondition, "^False ")
 		c.delete(t, services, "default", name)
 	}
+}
+
+// waitForRevocations is waitForReconcile, but also waits out the grace period of all revocations so far. It gives a
+// marker Service an IP outside all pools, and waits until that is revoked. At least one pool must exist.
+func (c *cluster) waitForRevocations(t *testing.T) {
+	t.Helper()
+	name := c.createMarker(t)
+	c.patch(t, services, "default", name, ingressPatch("198.18.0.1"), "status")
+	c.waitForIP(t, name, "")
+	c.delete(t, services, "default", name)
+	c.waitForReconcile(t)
 }
 
 // requireStableIPs fails the test if any Service's assigned IPs change from now on, even briefly.
@@ -163,6 +177,9 @@ func (c *cluster) requireStableIPs(t *testing.T) {
 	had := map[types.UID][]string{}
 	onServiceEvent(t, c.kube, "", func(_ watch.EventType, s *corev1.Service) {
 		has := addressesOf(s)
+		if strings.HasPrefix(s.Name, markerPrefix) {
+			return
+		}
 		if before := had[s.UID]; len(before) > 0 && !slices.Equal(before, has) {
 			t.Errorf("the IPs of %s changed from %v to %v", key(s), before, has)
 		}

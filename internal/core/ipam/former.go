@@ -73,8 +73,8 @@ func (p *planner) isFormerIP(svc *service, ip netip.Addr) bool {
 	return slices.Contains(p.former[svc.spec.Key].ips, ip)
 }
 
-// returnFormerIPs lets the Services that can get a former IP back choose before all others. If an IP has had several
-// users, the most recent one goes first.
+// returnFormerIPs lets the Services that can get a former IP back choose before all others. Among them, the one
+// that has given up an IP most recently goes first.
 //
 // For example, an older Service requests the IP of web, and waits for it. A mistyped range takes the IP from web. When
 // the range is corrected, web gets it back.

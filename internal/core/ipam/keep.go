@@ -20,7 +20,8 @@ const headless = "the Service has no ClusterIP"
 //
 // The Service that caused the conflict loses, regardless of its age. For example, a and b share an IP, and the owner of
 // a adds a port that b already uses. Service a now counts as edited and loses the IP, even if it is older. Otherwise
-// one tenant could evict another by editing their own Service.
+// one tenant could evict another by editing their own Service. If b is edited too while a is waiting to lose the IP, the
+// conflict is still the fault of a.
 type precedence int
 
 const (
@@ -28,6 +29,7 @@ const (
 	superseded                 // Herald has since assigned one of its IPs to another Service
 	uneditedForeign            // another controller may have written its IPs
 	edited                     // its model.SharingProperties differ from the recorded ones
+	editedFirst                // and it is already Losing an IP
 	editedForeign
 )
 
@@ -35,6 +37,8 @@ func (svc *service) precedence() precedence {
 	switch {
 	case svc.edited && svc.spec.Foreign:
 		return editedForeign
+	case svc.edited && svc.spec.Losing:
+		return editedFirst
 	case svc.edited:
 		return edited
 	case svc.spec.Foreign:

@@ -292,6 +292,8 @@ type Service struct {
 	Records []IPRecord `json:",omitempty"`
 	// Contested means that another controller keeps writing its own IPs to the status, so Herald leaves them alone.
 	Contested bool `json:",omitempty"`
+	// Losing means that the previous plan took an IP from the Service, and the controller is still holding that back.
+	Losing bool `json:",omitempty"`
 	// AssignedPools are the pools in the ip-allocated-from-pool annotation.
 	AssignedPools []string
 	// RestoredIPs are the IPs that the Service had before it was restored from a backup. They are

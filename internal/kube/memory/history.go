@@ -46,23 +46,33 @@ func (h *history) lose(ip netip.Addr) {
 	}
 }
 
-// release adds an IP that the Service gives up at its own request.
+// release adds an IP that the Service gives up at its own request. If it withdraws the request, it wants this IP back,
+// and not one that it has lost earlier.
 func (h *history) release(ip netip.Addr) {
-	h.lost = without(h.lost, ip)
+	h.settle(sameFamily(ip))
 	h.released = slices.Insert(without(h.released, ip), 0, ip)
 }
 
-// gain notes that the Service has been assigned an IP. If it has thereby been recreated, or has got back what it lost,
-// it has no more use for the other lost IPs of that family. They still rest, like released ones.
+// gain notes that the Service has been assigned an IP.
 func (h *history) gain(ip netip.Addr) {
-	if !h.displaced || slices.Contains(h.lost, ip) {
-		for _, other := range slices.Backward(slices.Clone(h.lost)) {
-			if !h.displaced || model.FamilyOf(other) == model.FamilyOf(ip) {
-				h.release(other)
-			}
-		}
+	switch {
+	case !h.displaced: // it has been recreated
+		h.settle(func(netip.Addr) bool { return true })
+	case slices.Contains(h.lost, ip):
+		h.settle(sameFamily(ip))
 	}
 	h.released = without(h.released, ip)
+}
+
+// settle turns lost IPs that the Service has no more use for into released ones, which still rest.
+func (h *history) settle(matches func(netip.Addr) bool) {
+	settled := slices.DeleteFunc(slices.Clone(h.lost), func(ip netip.Addr) bool { return !matches(ip) })
+	h.lost = slices.DeleteFunc(h.lost, matches)
+	h.released = append(settled, h.released...)
+}
+
+func sameFamily(ip netip.Addr) func(netip.Addr) bool {
+	return func(other netip.Addr) bool { return model.FamilyOf(other) == model.FamilyOf(ip) }
 }
 
 // remembered returns the memo, without the time at which its IPs were freed.

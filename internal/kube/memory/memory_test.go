@@ -182,6 +182,7 @@ func TestHistory(t *testing.T) {
 		"release 1, displace 2, displace 3":                "displaced [2 3], released [1]",
 		"release 1, delete 2":                              "lost [2], released [1]",
 		"release 1, delete 2, gain 3":                      "lost [], released [2 1]",
+		"displace 1, gain 2, release 2":                    "lost [], released [2 1]",
 		"displace 1, gain 2":                               "displaced [1], released []",
 		"displace 1, gain 2, displace 2, gain 1":           "lost [], released [2]",
 		"displace 1, displace 10, gain 1":                  "displaced [10], released []",
@@ -217,10 +218,10 @@ func TestHistory(t *testing.T) {
 // A Service that cycles through a pool keeps the IP that it has lost, and the latest of the others.
 func TestHistoryIsBounded(t *testing.T) {
 	t.Parallel()
-	lost := netip.MustParseAddr("192.0.2.0")
+	lost := netip.MustParseAddr("2001:db8::")
 	var h history
 	h.displace(lost)
-	ip := lost
+	ip := netip.MustParseAddr("192.0.2.0")
 	for range 100 {
 		ip = ip.Next()
 		h.release(ip)
