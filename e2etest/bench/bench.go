@@ -136,6 +136,11 @@ func groups() []group {
 	return []group{
 		{benchmarks: l2, lab: lab.Options{Nodes: 3}, setups: report.L2Setups()},
 		{benchmarks: bgp, lab: bgpLab(), setups: report.Setups()},
+		// This one has a lab of its own, because it leaves a node dead.
+		{
+			benchmarks: []benchmark{{name: "bgp-node-failure", run: bgpNodeFailure}}, lab: bgpLab(),
+			setups: report.Setups(),
+		},
 		{benchmarks: []benchmark{{name: "idle", run: idle}}, lab: hollowLab(), setups: report.L2Setups()},
 		{benchmarks: []benchmark{{name: "cold-start", run: coldStart}}, lab: hollowLab(), setups: report.L2Setups()},
 		{
@@ -149,6 +154,10 @@ func groups() []group {
 		},
 		{
 			benchmarks: []benchmark{bulkMovesBenchmark()}, lab: fleetLab(),
+			setups: []report.Setup{report.Default}, optional: true, unpublished: true,
+		},
+		{
+			benchmarks: []benchmark{bgpOverloadBenchmark()}, lab: fleetLab(),
 			setups: []report.Setup{report.Default}, optional: true, unpublished: true,
 		},
 		{

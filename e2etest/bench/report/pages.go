@@ -48,9 +48,10 @@ func renderFiles(root string) (map[string]string, error) {
 			"hosts":       rs.hosts(),
 			"failover":    rs.details(L2Setups(), NodeFailure, PodFailure, NodeHang),
 			"connections": rs.details(Setups(), L2Rollout, BGPRollout, BGPGracefulRollout, BGPNodeAdded),
-			"bgp":         rs.details(Setups(), BGPNodeCPU, BGPNodeMemory, BGPNodeProcesses, BFDFailure, BFDRecovery),
-			"idle":        rs.details(L2Setups(), SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
-			"cold-start":  rs.details(L2Setups(), ColdStart, ColdStartOwners),
+			"bgp": rs.details(Setups(), BGPNodeFailure, BGPPodFailure, BFDFailure, BFDRecovery,
+				BGPNodeCPU, BGPNodeMemory, BGPNodeProcesses),
+			"idle":       rs.details(L2Setups(), SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
+			"cold-start": rs.details(L2Setups(), ColdStart, ColdStartOwners),
 
 			"growth":         rs.growthTable(L2) + "\n" + rs.growthTable(BGP),
 			"sizing":         rs.cpuTable(SizingScales(), IdleCPU(), BusyCPU()),

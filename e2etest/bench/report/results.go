@@ -57,6 +57,8 @@ const (
 	BGPNodeCPU         Metric = "bgp_node_cpu_millicores"
 	BGPNodeMemory      Metric = "bgp_node_memory_megabytes"
 	BGPNodeProcesses   Metric = "bgp_node_processes"
+	BGPNodeFailure     Metric = "bgp_node_failure_seconds"
+	BGPPodFailure      Metric = "bgp_pod_failure_seconds"
 	BFDFailure         Metric = "bfd_failure_seconds"
 	BFDRecovery        Metric = "bfd_recovery_seconds"
 	SpeakerCPU         Metric = "speaker_cpu_millicores"

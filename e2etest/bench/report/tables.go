@@ -42,6 +42,8 @@ func (m Metric) row() row {
 		BGPNodeCPU:         {"Idle CPU per node with BGP, in millicores", 1, "", ""},
 		BGPNodeMemory:      {"Idle memory per node with BGP", 0, " MB", ""},
 		BGPNodeProcesses:   {"Daemons per node with BGP", 0, "", ""},
+		BGPNodeFailure:     {"A dead node's route is removed", 1, " s", ""},
+		BGPPodFailure:      {"Errors when half of the Pods die with it", 1, " s", ""},
 		BFDFailure:         {"A dead node's route is removed, with BFD", 2, " s", ""},
 		BFDRecovery:        {"Its route is back after its link", 1, " s", ""},
 		SpeakerCPU:         {"Idle speaker CPU, in millicores", 1, "", ""},
