@@ -5,10 +5,14 @@
 package bgp_test
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
@@ -87,6 +91,46 @@ func TestStaleRoutes(t *testing.T) {
 				await(t, fmt.Sprintf("the router has the route: %t", tt.want), func() bool { return h.hasRoute() == tt.want })
 			})
 		}
+	}
+}
+
+// FRR drops the routes of a node that shuts down, even if the NOTIFICATION follows many UPDATEs.
+func TestShutdownAfterUpdates(t *testing.T) {
+	t.Parallel()
+	const updates = 200
+	h := startHelper(t, "FRR", 222)
+	h.refuseConnections(t)
+	want := stateOf(h.driver, "tor").Sent[bgp.TypeUpdate] + updates
+	for i := range updates {
+		r := route(fmt.Sprintf("203.0.113.%d/32", i))
+		r.MED = uint32(i + 1) // routes with different attributes need an UPDATE each
+		h.session.Routes = h.session.Routes.With(r.Prefix, &r)
+	}
+	h.driver.Set(desired(h.session))
+	awaitState(t, h.driver, "tor", func(s bgp.SessionState) bool { return s.Sent[bgp.TypeUpdate] >= want })
+	h.driver.Shutdown("tor")
+	h.stop()
+	await(t, "the router drops the route", func() bool { return !h.hasRoute() })
+}
+
+// After its NOTIFICATION, a speaker leaves the connection open for the router, but not forever.
+func TestRouterClosesFirst(t *testing.T) {
+	t.Parallel()
+	afterNotification := make(chan error, 1)
+	at := listen(t, func(c *net.TCPConn) {
+		_ = handshake(c, 90)
+		_ = skip(c, byte(bgp.TypeNotification))
+		_ = c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+		_, err := c.Read(make([]byte, 1))
+		afterNotification <- err
+		<-t.Context().Done()
+	})
+	d, stop := speakUntil(t)
+	d.Set(desired(sessionAt("tor", at)))
+	awaitState(t, d, "tor", established)
+	stop()
+	if err := <-afterNotification; !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the router read %v after the NOTIFICATION, want an open connection", err)
 	}
 }
 

@@ -22,6 +22,9 @@ import (
 // SendHoldTime, and requires it to be longer than the hold time.
 const minSendHoldTime = 10 * time.Second
 
+// notificationWait is how long a router may take to read a NOTIFICATION and close the connection.
+const notificationWait = 2 * time.Second
+
 // peering runs the BGP state machine on one TCP connection. Only the goroutine of run uses the state machine. read and
 // watchAcks have goroutines of their own.
 type peering struct {
@@ -156,8 +159,20 @@ func (p *peering) sendNotification(ctx context.Context, end *bgp.End) *bgp.End {
 	if err != nil {
 		return internalError(err)
 	}
-	_ = p.conn.write(ctx, buf, closeTimeout) // the connection ends either way
+	// After a failure, the router may be dead, and waiting would delay the next connection, which replaces the routes.
+	failure := end.Text != ""
+	if err := p.conn.write(ctx, buf, closeTimeout); err == nil && !failure {
+		p.awaitClose()
+	}
 	return end
+}
+
+// awaitClose waits until the router closes the connection, for at most notificationWait. If the node closed it first,
+// FRR could see that before a NOTIFICATION that is queued behind UPDATEs, and keep the routes for a graceful restart.
+func (p *peering) awaitClose() {
+	_ = p.conn.tcp.SetReadDeadline(time.Now().Add(notificationWait)) // if this fails, so does reading
+	for range p.incoming {                                           // until read has ended
+	}
 }
 
 func internalError(err error) *bgp.End { return &bgp.End{Text: "internal error: " + err.Error()} }
