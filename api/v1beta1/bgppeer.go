@@ -49,7 +49,7 @@ type DynamicASN string
 // +kubebuilder:validation:XValidation:rule="(has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN) || (has(self.fromNode) && has(self.fromNode.peerASN))",message="neither peerASN nor dynamicASN is set: set peerASN to the router's ASN, or dynamicASN to internal or external"
 // +kubebuilder:validation:XValidation:rule="!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)",fieldPath=".dynamicASN",messageExpression="'dynamicASN ' + self.dynamicASN + ' and peerASN are mutually exclusive: remove one of them'"
 // +kubebuilder:validation:XValidation:rule="(has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode) && has(self.fromNode.peerAddress))",message="neither peerAddress nor interface is set: set peerAddress to the router's IP, or use interface, defaultGateways or fromNode.peerAddress"
-// +kubebuilder:validation:XValidation:rule="!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface) && size(self.interface) > 0)",fieldPath=".interface",messageExpression="'interface ' + self.interface + ' and peerAddress ' + self.peerAddress + ' are mutually exclusive: remove one of them'"
+// +kubebuilder:validation:XValidation:rule="!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface) && size(self.interface) > 0) || (isIP(self.peerAddress) && ip(self.peerAddress).family() == 6 && ip(self.peerAddress).isLinkLocalUnicast())",fieldPath=".interface",messageExpression="'interface ' + self.interface + ' and peerAddress ' + self.peerAddress + ' are mutually exclusive: remove one of them, or use an IPv6 link-local address without a zone, such as fe80::1'"
 // +kubebuilder:validation:XValidation:rule="!(has(self.password) && size(self.password) > 0) || !(has(self.passwordSecret) && has(self.passwordSecret.name) && size(self.passwordSecret.name) > 0)",fieldPath=".passwordSecret",messageExpression="'passwordSecret ' + self.passwordSecret.name + ' and password are mutually exclusive: remove password'"
 // +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !(has(self.peerASN) && has(self.myASN) && self.peerASN == self.myASN)",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true requires an eBGP peer, but peerASN is the same as myASN: remove ebgpMultiHop, or change peerASN"
 // +kubebuilder:validation:XValidation:rule="!has(self.keepaliveTime) || !self.keepaliveTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') || (has(self.holdTime) && !self.holdTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')) || duration(self.keepaliveTime) <= (has(self.holdTime) ? duration(self.holdTime) : duration('90s'))",fieldPath=".keepaliveTime",messageExpression="'keepaliveTime ' + self.keepaliveTime + ' is longer than holdTime ' + (has(self.holdTime) ? self.holdTime : '90s') + ': make it a third of holdTime, or remove it'"
@@ -83,14 +83,14 @@ type BGPPeerSpec struct {
 	LocalASN uint32 `json:"localASN,omitempty"`
 
 	// peerAddress is the IP address of the router. Exactly one of peerAddress, interface, defaultGateways and
-	// fromNode.peerAddress must be set.
+	// fromNode.peerAddress must be set, except that an IPv6 link-local address needs interface too.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
-	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'peerAddress \"' + self + '\" is not an IP address: use a value such as 192.0.2.1 or 2001:db8::1, without a prefix length; for a link-local address use interface'"
+	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'peerAddress \"' + self + '\" is not an IP address: use a value such as 192.0.2.1 or 2001:db8::1, without a prefix length; for a link-local address, omit the zone and set interface too'"
 	PeerAddress string `json:"peerAddress,omitempty"`
 
-	// interface is the name of the node's network interface to use for unnumbered BGP. The node peers with the IPv6
-	// link-local address of the router that it discovers there.
+	// interface is the name of the node's network interface on which the router has an IPv6 link-local address. Without
+	// peerAddress, the node discovers that address from Router Advertisements (unnumbered BGP).
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Interface string `json:"interface,omitempty"`

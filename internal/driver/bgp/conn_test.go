@@ -7,11 +7,13 @@ package bgp
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -95,6 +97,11 @@ func TestDialErrors(t *testing.T) {
 			"longer than 80 characters",
 		},
 		{"interface", bgp.Endpoint{Interface: "nosuch", Port: 179}, "this node has no interface nosuch"},
+		{
+			"interface of a link-local address",
+			bgp.Endpoint{Address: netip.MustParseAddr("fe80::1%nosuch"), Port: 179},
+			"this node has no interface nosuch",
+		},
 		{"nobody behind the interface", bgp.Endpoint{Interface: "err0", Port: 179}, "err0"},
 	}
 	for _, tt := range tests {
@@ -115,6 +122,32 @@ func TestDialErrors(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Two speakers on a link without a router do not take each other for one.
+func TestSpeakerIsNoRouter(t *testing.T) {
+	t.Parallel()
+	host := netns.Host(t)
+	netns.Veth(t, host, "shared0", host, "shared1")
+	for i, name := range []string{"shared0", "shared1"} {
+		host.AddAddr(t, name, netip.MustParsePrefix(fmt.Sprintf("fe80::%d/64", i+1)))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 4*bgp.RetryInterval)
+	defer cancel()
+	var speakers sync.WaitGroup
+	for _, name := range []string{"shared0", "shared1"} {
+		speakers.Go(func() {
+			d, err := discoverRouter(ctx, name)
+			if err == nil {
+				<-ctx.Done() // the other speaker may not have seen this one yet
+				d.close()
+				t.Errorf("the speaker on %s found the router %s", name, d.router)
+			} else if !strings.Contains(err.Error(), "set peerAddress to its link-local address") {
+				t.Errorf("error %v does not name the fix", err)
+			}
+		})
+	}
+	speakers.Wait()
 }
 
 // requireGTSM makes a socket discard packets with a TTL below 255, as a router with GTSM does.

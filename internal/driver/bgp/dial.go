@@ -150,6 +150,8 @@ func describe(err error, e bgp.Endpoint, address netip.Addr) error {
 		return fmt.Errorf("this node does not have the sourceAddress %s", e.Source)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("this node has no address from which to reach %s", address)
+	case errors.Is(err, syscall.EINVAL) && address.Zone() != "" && e.Device == "":
+		return fmt.Errorf("this node has no interface %s", address.Zone())
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		return fmt.Errorf("%s cannot be reached: "+
 			"the router is down, its address is wrong, or a firewall rejects port %d", address, e.Port)

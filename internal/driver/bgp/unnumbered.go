@@ -5,10 +5,12 @@
 package bgp
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,7 +22,7 @@ import (
 
 // routerDiscovery finds the router on an interface, for unnumbered sessions. Routers send Router Advertisements (RFC
 // 4861), and some (FRR) accept only neighbours that send them, too. Ours have the lifetime 0, so that no host uses this
-// node as a router.
+// node as a router, and a marker, so that no other speaker does.
 //
 //	node: Router Solicitation, Router Advertisement ---> router
 //	node: learns its address <-------------------------- Router Advertisement
@@ -41,6 +43,23 @@ const (
 	// a session. If we connect at that time, it closes the new session again (seen with 8.4.4).
 	connectDelay = 250 * time.Millisecond
 )
+
+// speakerMarker returns the option that tells a speaker's advertisements from a router's. The lifetime cannot, because
+// many routers advertise 0 too. Its type is for experiments (RFC 4727), and others ignore it (RFC 4861, section 4.6).
+func speakerMarker() *ndp.RawOption {
+	return &ndp.RawOption{Type: 253, Length: 1, Value: []byte("herald")}
+}
+
+// isFromRouter reports whether a message is an advertisement that no speaker has sent.
+func isFromRouter(msg ndp.Message) bool {
+	marker := speakerMarker()
+	isMarker := func(o ndp.Option) bool {
+		raw, ok := o.(*ndp.RawOption)
+		return ok && raw.Type == marker.Type && bytes.Equal(raw.Value, marker.Value)
+	}
+	advertisement, ok := msg.(*ndp.RouterAdvertisement)
+	return ok && !slices.ContainsFunc(advertisement.Options, isMarker)
+}
 
 // discoverRouter waits for a router on the interface of that name, or for the end of ctx. The caller must close the
 // result, which keeps advertising this node until then.
@@ -82,22 +101,25 @@ func (d *routerDiscovery) awaitRouter(ctx context.Context, self netip.Addr) erro
 			continue // a malformed packet, or the end of ctx
 		}
 		from = from.WithZone("")
-		if _, ok := msg.(*ndp.RouterAdvertisement); ok && from != self.WithZone("") && from.IsLinkLocalUnicast() {
+		if isFromRouter(msg) && from != self.WithZone("") && from.IsLinkLocalUnicast() {
 			d.router = from.WithZone(d.iface.Name)
 			sleep.For(ctx, time.Until(connectAt))
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("no router was found on %s: does it send Router Advertisements there?", d.iface.Name)
+	return fmt.Errorf("no router was found on %s: enable Router Advertisements on the router, "+
+		"or also set peerAddress to its link-local address", d.iface.Name)
 }
 
 // advertise sends Router Solicitations and Router Advertisements until close. It ignores errors, for example while the
 // link is down, because the next ones follow soon.
 func (d *routerDiscovery) advertise() {
-	source := []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Source, Addr: d.iface.HardwareAddr}}
+	source := &ndp.LinkLayerAddress{Direction: ndp.Source, Addr: d.iface.HardwareAddr}
+	solicitation := &ndp.RouterSolicitation{Options: []ndp.Option{source}}
+	advertisement := &ndp.RouterAdvertisement{Options: []ndp.Option{source, speakerMarker()}}
 	for {
-		_ = d.conn.WriteTo(&ndp.RouterSolicitation{Options: source}, nil, netip.IPv6LinkLocalAllRouters())
-		_ = d.conn.WriteTo(&ndp.RouterAdvertisement{Options: source}, nil, netip.IPv6LinkLocalAllNodes())
+		_ = d.conn.WriteTo(solicitation, nil, netip.IPv6LinkLocalAllRouters())
+		_ = d.conn.WriteTo(advertisement, nil, netip.IPv6LinkLocalAllNodes())
 		select {
 		case <-d.stop:
 			return

@@ -153,6 +153,7 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 			PeerASN:       v.nodeASN("peerASN", from.PeerASN),
 		}
 	}
+	v.addZone(spec, &p)
 	v.checkPeerAddresses(spec, &p)
 	v.checkPeerNames(spec)
 	return p
@@ -163,6 +164,20 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 // node's routes for the restart time.
 func UsesGracefulRestart(spec *v1beta1.BGPPeerSpec) bool {
 	return ptr.Deref(spec.EnableGracefulRestart, spec.BFDProfile == "")
+}
+
+// addZone turns the interface of a router with a link-local address into the zone of that address. The model's
+// Interface remains only for unnumbered sessions.
+func (v *validator) addZone(spec *v1beta1.BGPPeerSpec, p *model.Peer) {
+	if !p.Address.Is6() || !p.Address.IsLinkLocalUnicast() {
+		return
+	}
+	if p.Interface == "" && p.VRF == "" { // binding to a device selects the link, too
+		v.fail(reason.BadField, "spec.peerAddress", spec.PeerAddress,
+			"a link-local address is ambiguous: also set interface to the node's interface on the router's link")
+	}
+	p.Address = p.Address.WithZone(p.Interface)
+	p.Interface = ""
 }
 
 // checkPeerAddresses checks that a peer names a router, and that its source address has the router's IP family. An

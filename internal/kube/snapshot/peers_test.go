@@ -79,6 +79,18 @@ func TestPeer(t *testing.T) {
 		{name: "two families", spec: least + `, sourceAddress: "2001:db8::1"`,
 			problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 but the router's address is IPv4: use ` +
 				`the same family`},
+		{name: "link-local", spec: `myASN: 64512, peerASN: 64513, peerAddress: "fe80::1", interface: eth1`,
+			want: func(p *model.Peer) { p.Address = netip.MustParseAddr("fe80::1%eth1") }},
+		{name: "link-local without an interface", spec: `myASN: 1, peerASN: 2, peerAddress: "fe80::1"`,
+			problem: `BadField: spec.peerAddress "fe80::1": a link-local address is ambiguous: ` +
+				`also set interface to the node's interface on the router's link`},
+		{name: "link-local on a device", spec: `myASN: 64512, peerASN: 64513, peerAddress: "fe80::1", vrf: eth1`,
+			want: func(p *model.Peer) {
+				p.Address = netip.MustParseAddr("fe80::1")
+				p.VRF = "eth1"
+			}},
+		{name: "IPv4 link-local", spec: `myASN: 64512, peerASN: 64513, peerAddress: 169.254.0.1`,
+			want: func(p *model.Peer) { p.Address = netip.MustParseAddr("169.254.0.1") }},
 		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], ` +
 			`interfaces: [eth1]}`, want: func(p *model.Peer) {
 			p.Address = netip.Addr{}

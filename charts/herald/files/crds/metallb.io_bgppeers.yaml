@@ -332,8 +332,8 @@ spec:
                     && duration(self) < duration('65536s')))
               interface:
                 description: |-
-                  interface is the name of the node's network interface to use for unnumbered BGP. The node peers with the IPv6
-                  link-local address of the router that it discovers there.
+                  interface is the name of the node's network interface on which the router has an IPv6 link-local address. Without
+                  peerAddress, the node discovers that address from Router Advertisements (unnumbered BGP).
                 maxLength: 64
                 type: string
               keepaliveTime:
@@ -471,13 +471,14 @@ spec:
               peerAddress:
                 description: |-
                   peerAddress is the IP address of the router. Exactly one of peerAddress, interface, defaultGateways and
-                  fromNode.peerAddress must be set.
+                  fromNode.peerAddress must be set, except that an IPv6 link-local address needs interface too.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
                 - messageExpression: '''peerAddress "'' + self + ''" is not an IP
                     address: use a value such as 192.0.2.1 or 2001:db8::1, without
-                    a prefix length; for a link-local address use interface'''
+                    a prefix length; for a link-local address, omit the zone and set
+                    interface too'''
                   rule: size(self) == 0 || isIP(self)
               peerPort:
                 default: 179
@@ -560,9 +561,11 @@ spec:
                 && has(self.fromNode.peerAddress))
             - fieldPath: .interface
               messageExpression: '''interface '' + self.interface + '' and peerAddress
-                '' + self.peerAddress + '' are mutually exclusive: remove one of them'''
+                '' + self.peerAddress + '' are mutually exclusive: remove one of them,
+                or use an IPv6 link-local address without a zone, such as fe80::1'''
               rule: '!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface)
-                && size(self.interface) > 0)'
+                && size(self.interface) > 0) || (isIP(self.peerAddress) && ip(self.peerAddress).family()
+                == 6 && ip(self.peerAddress).isLinkLocalUnicast())'
             - fieldPath: .passwordSecret
               messageExpression: '''passwordSecret '' + self.passwordSecret.name +
                 '' and password are mutually exclusive: remove password'''
@@ -990,8 +993,8 @@ spec:
                     && duration(self) < duration('65536s')))
               interface:
                 description: |-
-                  interface is the name of the node's network interface to use for unnumbered BGP. The node peers with the IPv6
-                  link-local address of the router that it discovers there.
+                  interface is the name of the node's network interface on which the router has an IPv6 link-local address. Without
+                  peerAddress, the node discovers that address from Router Advertisements (unnumbered BGP).
                 maxLength: 64
                 type: string
               keepaliveTime:
@@ -1129,13 +1132,14 @@ spec:
               peerAddress:
                 description: |-
                   peerAddress is the IP address of the router. Exactly one of peerAddress, interface, defaultGateways and
-                  fromNode.peerAddress must be set.
+                  fromNode.peerAddress must be set, except that an IPv6 link-local address needs interface too.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
                 - messageExpression: '''peerAddress "'' + self + ''" is not an IP
                     address: use a value such as 192.0.2.1 or 2001:db8::1, without
-                    a prefix length; for a link-local address use interface'''
+                    a prefix length; for a link-local address, omit the zone and set
+                    interface too'''
                   rule: size(self) == 0 || isIP(self)
               peerPort:
                 default: 179
@@ -1218,9 +1222,11 @@ spec:
                 && has(self.fromNode.peerAddress))
             - fieldPath: .interface
               messageExpression: '''interface '' + self.interface + '' and peerAddress
-                '' + self.peerAddress + '' are mutually exclusive: remove one of them'''
+                '' + self.peerAddress + '' are mutually exclusive: remove one of them,
+                or use an IPv6 link-local address without a zone, such as fe80::1'''
               rule: '!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface)
-                && size(self.interface) > 0)'
+                && size(self.interface) > 0) || (isIP(self.peerAddress) && ip(self.peerAddress).family()
+                == 6 && ip(self.peerAddress).isLinkLocalUnicast())'
             - fieldPath: .passwordSecret
               messageExpression: '''passwordSecret '' + self.passwordSecret.name +
                 '' and password are mutually exclusive: remove password'''
