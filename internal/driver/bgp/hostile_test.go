@@ -113,7 +113,7 @@ type hostileRouter struct {
 
 func hostileRouters() []hostileRouter {
 	return []hostileRouter{
-		{"closes at once", func(*net.TCPConn) {}, "closed it immediately"},
+		{"closes at once", func(*net.TCPConn) {}, "is an address family activated"},
 		{
 			"says nothing that is BGP",
 			func(c *net.TCPConn) { _, _ = c.Write(bytes.Repeat([]byte("hello"), 100)); _ = skip(c, 3) },

@@ -266,7 +266,7 @@ func connectionLost(err error, state bgp.State, local netip.Addr) bgp.End {
 	switch {
 	case closed && state == bgp.OpenSent:
 		text := fmt.Sprintf("router accepted the connection and closed it immediately: "+
-			"does it have a neighbor with this node's address %s?", local)
+			"does it have a neighbor with this node's address %s, and is an address family activated for it?", local)
 		return bgp.End{Text: text, Uncertain: true}
 	case closed:
 		return bgp.End{Text: "router closed the connection without a NOTIFICATION", Uncertain: true}
