@@ -217,6 +217,11 @@ prometheus:
       enabled: true
       labels:
         severity: critical
+    # -- BFD is down on an established BGP session.
+    bfdSessionDown:
+      enabled: true
+      labels:
+        severity: warning
     # -- Additional alerting rules.
     extraAlerts: []
   grafanaDashboard:

@@ -231,6 +231,23 @@ spec:
             description: 'For details, run: heraldctl bgp sessions'
             runbook_url: '{{ $runbook }}#metallbbgpsessiondown'
         {{- end }}
+        {{- if ($r.bfdSessionDown).enabled }}
+        - alert: HeraldBFDSessionDown
+          # BFD starts after BGP, and MetalLBBGPSessionDown covers the case that both are down. The router label is
+          # the peer without its port, or the interface of a link-local peer.
+          expr: |-
+            max without (router) (
+              label_replace(metallb_bfd_session_up == 0, "router", "$1", "peer", "(?:.*%)?(.+)")
+              unless on (pod, router)
+              label_replace(metallb_bgp_session_up == 0 or herald_bgp_peer_unused_bool == 1, "router", "$1", "peer", "(?:.*%)?(.+?)(?::[0-9]+)?")
+            )
+          for: 1m
+          {{- include "herald.alertLabels" (list $ $r.bfdSessionDown) | nindent 10 }}
+          annotations:
+            summary: '{{`BFD between {{ $labels.pod }} and {{ $labels.peer }} is down`}}'
+            description: 'If the node fails, the router keeps its routes until the BGP hold time ends. For the cause, run: heraldctl bgp sessions -o wide'
+            runbook_url: '{{ $runbook }}#heraldbfdsessiondown'
+        {{- end }}
         {{- with $r.extraAlerts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -85,7 +85,7 @@ func TestAlertValues(t *testing.T) {
 	for _, name := range []string{
 		"serviceUnreachable", "controlPlane", "multipleOwners", "speakerIsolated", "frequentFailovers", "objectInvalid",
 		"staleConfig", "configNotLoaded", "addressPoolUsage", "bgpSessionDown", "nodeUnhealthy",
-		"controllerDown", "speakersAbsent", "speakerDown", "clientsUnanswered", "planNotSaved",
+		"controllerDown", "speakersAbsent", "speakerDown", "clientsUnanswered", "planNotSaved", "bfdSessionDown",
 	} {
 		off = append(off, "prometheus.prometheusRule."+name+".enabled=false")
 	}

@@ -285,6 +285,43 @@ tests:
       - eval_time: 2m
         expr: sum(dashboard:stat{title="BGP sessions down"})
         exp_samples: [{value: 1}]
+  - name: BFD is down; it is no problem if it is up or starting, or if its BGP session is down or unused
+    interval: 1m
+    input_series:
+      - series: 'metallb_bgp_session_up{pod="speaker-1",peer="192.0.2.254:179"}'
+        values: '1x10'
+      - series: 'metallb_bfd_session_up{pod="speaker-1",peer="192.0.2.254"}'
+        values: '0x10'
+      - series: 'metallb_bgp_session_up{pod="speaker-1",peer="192.0.2.250:179"}'
+        values: '0x10'
+      - series: 'metallb_bfd_session_up{pod="speaker-1",peer="192.0.2.250"}'
+        values: '0x10'
+      - series: 'metallb_bgp_session_up{pod="speaker-2",peer="192.0.2.254:179"}'
+        values: '1x10'
+      - series: 'metallb_bfd_session_up{pod="speaker-2",peer="192.0.2.254"}'
+        values: '1 1 1 0 1x6'
+      - series: 'metallb_bgp_session_up{pod="speaker-2",peer="2001:db8::1:179"}'
+        values: '0x10'
+      - series: 'metallb_bfd_session_up{pod="speaker-2",peer="2001:db8::1"}'
+        values: '0x10'
+      - series: 'metallb_bgp_session_up{pod="speaker-2",peer="eth1"}'
+        values: '0x10'
+      - series: 'metallb_bfd_session_up{pod="speaker-2",peer="fe80::1%eth1"}'
+        values: '0x10'
+      - series: 'metallb_bgp_session_up{pod="speaker-3",peer="192.0.2.254:179"}'
+        values: '1x10'
+      - series: 'metallb_bfd_session_up{pod="speaker-3",peer="192.0.2.254"}'
+        values: '0x10'
+      - series: 'herald_bgp_peer_unused_bool{pod="speaker-3",peer="192.0.2.254:179"}'
+        values: '1x10'
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: HeraldBFDSessionDown
+        exp_alerts:
+          - exp_labels: {severity: warning, peer: 192.0.2.254, pod: speaker-1}
+            exp_annotations:
+              summary: 'BFD between speaker-1 and 192.0.2.254 is down'
+              description: 'If the node fails, the router keeps its routes until the BGP hold time ends. For the cause, run: heraldctl bgp sessions -o wide'
   - name: the leader disappears for five minutes, during which the Service recovers
     interval: 1m
     input_series:
