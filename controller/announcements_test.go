@@ -365,7 +365,7 @@ func TestSeveralIPs(t *testing.T) {
 	status.Conditions = append(status.Conditions,
 		metav1.Condition{Type: api.ConditionPrefixIP + second, Reason: string(reason.NeverAnnounced)})
 	wantOwners("a second IP is assigned", "a", "")
-	s.want("the reports do not name IPs yet", s.after(0))
+	s.want("the second IP is not announced yet", s.after(0), "no condition")
 
 	s.objs.L2Statuses = nil
 	s.answersFor("a", "192.0.2.1")
@@ -395,4 +395,42 @@ func TestSeveralIPs(t *testing.T) {
 	if byIP := snapshot.RecordOf(s.objs.Services[0]).AnnouncerByIP; byIP != nil {
 		t.Errorf("owners of single IPs are still recorded: %v", byIP)
 	}
+}
+
+// loseKubelet sets the Ready condition of the i-th node to Unknown.
+func (s *announceFixture) loseKubelet(i int) {
+	s.objs.Nodes[i].Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+}
+
+// The owner's report counts while another speaker is left to report its death, and no longer.
+func TestAllNodesDown(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, "a", "b")
+	s.endpoint()
+	s.answers("a")
+	s.want("start", s.after(0), fromA, "nodeAssigned")
+	s.loseKubelet(0)
+	s.want("only the owner's kubelet has stopped", s.after(0))
+	s.want("for a while", s.after(time.Minute))
+	s.loseKubelet(1)
+	s.want("all nodes are down", s.after(0))
+	s.want("for a while", s.after(announce.Debounce),
+		`False NoSpeaker: no node answers for 192.0.2.1; the last owner was node "a"; `+
+			`no speaker on node "a" is reachable; no speaker on node "b" is reachable`, "announceFailed")
+	s.objs.Nodes[0].Status.Conditions = nil
+	s.want("the owner is back", s.after(0), fromA, "nodeAssigned")
+}
+
+// A node outside the VIP's subnet is not eligible, even after the only node in that subnet has died.
+func TestOnlyNodeInSubnetDies(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, "a", "b")
+	s.endpoint()
+	s.reports("b", "a")
+	s.objs.ConfigurationStates[0].Status.Subnets = []string{"192.0.2.0/24"}
+	s.objs.ConfigurationStates[1].Status.Subnets = []string{"203.0.113.0/24"}
+	s.after(0)
+	s.want("a is dead", s.after(announce.Debounce),
+		`False NoCandidate: no node answers for 192.0.2.1 yet; no speaker on node "a" is reachable; `+
+			`node "b" has no interface in the subnet of 192.0.2.1`, "announceFailed")
 }

@@ -60,7 +60,7 @@ func (p *conditionPlanner) nextWrite(svc *serviceInputs) (status.Write, bool) {
 }
 
 // announcedWrite returns the write that updates a Service's heraldlb.io/Announced condition. It reports false if the
-// condition is up to date, or if the new state has not lasted long enough.
+// condition is up to date, or if the new state has not lasted long enough and the old one may stay until then.
 func (p *conditionPlanner) announcedWrite(svc *serviceInputs) (status.Write, bool) {
 	state := snapshot.RecordOf(svc.object)
 	if p.noSpeakers {
@@ -80,7 +80,7 @@ func (p *conditionPlanner) announcedWrite(svc *serviceInputs) (status.Write, boo
 	}
 	id := subject{service: svc.Key, condition: api.ConditionAnnounced}
 	if !p.debounce.observe(id, outcome.Reason.Code, delay) {
-		return status.Write{}, false
+		return status.AwaitNewIP(svc.object, state)
 	}
 	wasFalse := meta.IsStatusConditionFalse(svc.object.Status.Conditions, api.ConditionAnnounced)
 	announced := announce.AnyActive(outcome.Announcer, outcome.AnnouncerByIP)

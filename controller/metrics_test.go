@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
@@ -74,5 +75,57 @@ func TestInvalid(t *testing.T) {
 	if diff := cmp.Diff([]telemetry.Invalid{{Kind: "IPAddressPool", Name: "main", Reason: "PoolOverlap"}},
 		got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestNoBackup(t *testing.T) {
+	t.Parallel()
+	local := func(s *announceFixture) {
+		s.objs.Services[0].Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	}
+	for name, tc := range map[string]struct {
+		change func(*announceFixture)
+		lost   bool
+	}{
+		"two nodes":          {change: func(*announceFixture) {}},
+		"one node":           {change: func(s *announceFixture) { s.objs.Nodes = s.objs.Nodes[:1] }},
+		"Local with one Pod": {change: local},
+		"the backup is dead": {change: func(s *announceFixture) { s.reports("a", "b") }, lost: true},
+		"the backup is drained": {lost: true, change: func(s *announceFixture) {
+			s.objs.Nodes[1].Annotations = map[string]string{api.AnnotationDrain: "true"}
+		}},
+		"the backup is in another subnet": {lost: true, change: func(s *announceFixture) {
+			s.objs.ConfigurationStates[0].Status.Subnets = []string{"192.0.2.0/24"}
+		}},
+		"Local with a Pod on a dead backup": {lost: true, change: func(s *announceFixture) {
+			local(s)
+			slice := s.objs.EndpointSlices[0]
+			slice.Endpoints = append(slice.Endpoints,
+				discoveryv1.Endpoint{Addresses: []string{"10.1.0.2"}, NodeName: new("b")})
+			s.reports("a", "b")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newStage(t, "a", "b")
+			s.endpoint()
+			s.answers("a")
+			s.after(0)
+			tc.change(s)
+			s.after(0)
+			var want []telemetry.NoBackup
+			if tc.lost {
+				want = []telemetry.NoBackup{{Service: "shop/web", Node: "a"}}
+			}
+			if diff := cmp.Diff(want, s.a.health.servicesWithoutBackup()); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+
+			s.objs.Services = nil
+			s.decide(s.now)
+			if got := s.a.health.servicesWithoutBackup(); got != nil {
+				t.Errorf("the Service was deleted, but is still listed: %v", got)
+			}
+		})
 	}
 }

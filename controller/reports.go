@@ -35,7 +35,8 @@ type reportFollower struct {
 	// dead and ofDeadNodes are the results of findDeadNodes.
 	dead        map[model.NodeName]bool
 	ofDeadNodes []snapshot.Object
-	// live has nodes and sessions, without the dead nodes. It is replaced if its content changes, and never modified.
+	// live has nodes and sessions, without the dead and the unconfirmed nodes. It is replaced if its content changes,
+	// and never modified.
 	live *announce.Reports
 }
 
@@ -151,6 +152,7 @@ func (f *reportFollower) withoutDeadNodes() *announce.Reports {
 		NodesInService: f.nodes.NodesInService,
 	}
 	live.Forget(f.dead)
+	live.Forget(f.nodes.Unconfirmed(nil))
 	return live
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -144,7 +145,42 @@ func (v *View) whyNotAnnounced(id model.Part) reason.Reason {
 		return why
 	}
 	if v.NoSpeakerReady(id) {
-		return reason.New(reason.NoSpeaker, "no speaker is ready on any eligible node")
+		return reason.New(reason.NoSpeaker, "no eligible node has a working speaker")
 	}
 	return reason.Reason{Text: "no node reports announcing the Service"}
+}
+
+// BGPOnlyInSubnet warns about an IP of a part that is in a node's subnet, but is advertised only with BGP. It returns
+// the zero Reason if there is none, or if the IP's pool already has that warning.
+func (v *View) BGPOnlyInSubnet(p Part) reason.Reason {
+	if len(v.BGPPaths[p.ID]) == 0 {
+		return reason.Reason{}
+	}
+	g, hasGroup := v.Announce.Group(p.ID)
+	whole, _ := v.Service(p.Key)
+	for _, ip := range p.Assigned {
+		answered := (hasGroup && g.Has(ip)) || v.Announce.IsNodeIP(ip)
+		subnet := v.outcomes.NarrowestSubnet(ip)
+		if answered || !subnet.IsValid() || v.poolWarnsOfBGPOnly(v.PoolOf(whole, slices.Index(whole.Assigned, ip))) {
+			continue
+		}
+		return reason.New(reason.BGPOnlyInSubnet,
+			"it is advertised only with BGP, so it is unreachable from its own subnet, %s: "+
+				"select it in an L2Advertisement, or use an IP outside the subnet", subnet)
+	}
+	return reason.Reason{}
+}
+
+func (v *View) poolWarnsOfBGPOnly(pool string) bool {
+	return slices.ContainsFunc(v.Problems, func(p snapshot.Problem) bool {
+		return p.Name == pool && p.Reason.Code == reason.BGPOnlyInSubnet
+	})
+}
+
+// AnyContains reports whether one of the CIDRs contains an IP. Invalid CIDRs contain nothing.
+func AnyContains(cidrs []string, ip netip.Addr) bool {
+	return slices.ContainsFunc(cidrs, func(cidr string) bool {
+		prefix, err := netip.ParsePrefix(cidr)
+		return err == nil && prefix.Contains(ip)
+	})
 }

@@ -22,9 +22,12 @@ func (v *View) currentFaults(reports *announce.Reports) map[model.NodeName]annou
 	return faults
 }
 
-// NodeDown reports whether a node and its Pods are gone, as far as the speakers know. If another node answers on its
-// behalf, only its speaker is down.
-func (v *View) NodeDown(node model.NodeName) bool { return v.Dead[node] && v.Proxies[node] == "" }
+// NodeDown reports whether a node and its Pods are gone, as far as the speakers know. Only its speaker is down if
+// another node answers on its behalf, or if its kubelet still reports that the speaker is not ready.
+func (v *View) NodeDown(node model.NodeName) bool {
+	kubeletReports := !v.KubeletLost[node] && v.Down(api.ComponentSpeaker, string(node)) && !v.LacksSpeaker(node)
+	return v.Dead[node] && v.Proxies[node] == "" && !kubeletReports
+}
 
 // HarmfulFault returns the failed health check that keeps a node from serving the clients of a VIP group (IPs that have
 // the same L2 owner): the node hangs, or has IP forwarding off. Other faults are only warnings. It returns the zero
@@ -44,7 +47,5 @@ func (v *View) NoSpeakerReady(id model.Part) bool {
 	if !ok {
 		return false
 	}
-	return !slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
-		return !v.Down(api.ComponentSpeaker, string(c.Node))
-	})
+	return !slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool { return v.speakerRuns(c.Node) })
 }

@@ -5,22 +5,15 @@ package ctl
 import (
 	"cmp"
 	"encoding/binary"
-	"maps"
-	"net/netip"
 	"slices"
 	"strconv"
-	"sync"
 
-	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/sorted"
+	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Servers are the candidates that could serve a VIP group now. They have a ready, reachable speaker and no harmful
-// fault, and are not ruled out by their subnets. For example, if another candidate is in the VIP's subnet, a node
-// outside that L2 segment is ruled out.
+// Servers are the candidates that could serve a VIP group now. See announce.Outcomes.Servers.
 type Servers struct {
 	// Candidates are sorted by name.
 	Candidates []announce.Candidate
@@ -31,33 +24,34 @@ type Servers struct {
 // Servers returns the nodes that could serve a VIP group. Groups with the same candidates, subnets and settings share
 // the result, so callers must not change it, and can use it as the key of a cache.
 func (v *View) Servers(g *announce.Group) *Servers {
-	c := v.servers
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.setKey(g)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	c := &v.servers
+	c.setKey(g, v.outcomes)
 	if cached := c.byKey[string(c.key)]; cached != nil {
 		return cached
 	}
-	servers := v.findServers(g)
+	candidates := slices.Collect(v.outcomes.Servers(g, v.speakerRuns))
+	servers := &Servers{Candidates: candidates, Preferred: MostPreferred(candidates)}
 	c.byKey[string(c.key)] = servers
 	return servers
 }
 
-// findServers is Servers without the cache.
-func (v *View) findServers(g *announce.Group) *Servers {
-	var segments [][]string
-	for _, vip := range g.Addresses {
-		segments = append(segments, v.segmentOf(g, vip))
-	}
-	var candidates []announce.Candidate
-	for _, c := range g.Candidates {
-		alive := !v.Down(api.ComponentSpeaker, string(c.Node)) && !v.Dead[c.Node]
-		if alive && v.HarmfulFault(g, c.Node).Code == "" && !v.inOtherNetwork(g, segments, c.Node) {
-			candidates = append(candidates, c)
-		}
-	}
-	return &Servers{Candidates: candidates, Preferred: MostPreferred(candidates)}
+// SoleNode returns the only node that can announce a part, if its Pods would allow more, or else the empty name.
+func (v *View) SoleNode(id model.Part) model.NodeName {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.outcomes.SoleNode(id, v.speakerRuns)
 }
+
+// IdleReason explains why a candidate does not answer for a group that has no owner.
+func (v *View) IdleReason(g *announce.Group, node model.NodeName) reason.Reason {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.outcomes.IdleReason(g, node)
+}
+
+func (v *View) speakerRuns(node model.NodeName) bool { return v.WhyStale(node) == "" }
 
 // MostPreferred returns the candidates with the highest Score, the weight from preferredNodeSelectors.
 func MostPreferred(candidates []announce.Candidate) (nodes []model.NodeName) {
@@ -75,51 +69,16 @@ func MostPreferred(candidates []announce.Candidate) (nodes []model.NodeName) {
 
 // serverCache spares View.Servers from examining each node for each of thousands of groups.
 type serverCache struct {
-	// subnets are all that the speakers report, also those of failed interfaces, narrowest first.
-	subnets []netip.Prefix
-
-	// mu guards the fields below. The web UI reads a View concurrently.
-	mu sync.Mutex
 	// key is the buffer that setKey fills.
 	key   []byte
 	byKey map[string]*Servers
-	// segments caches the results of segmentOf, by narrowestSubnet.
-	segments map[netip.Prefix][]string
-}
-
-func newServerCache(states map[string]*v1beta1.ConfigurationStateStatus) *serverCache {
-	var cidrs []string
-	for _, state := range states {
-		cidrs = append(cidrs, state.Subnets...)
-		cidrs = append(cidrs, state.SecondarySubnets...)
-		cidrs = slices.AppendSeq(cidrs, maps.Keys(state.DownSubnets))
-	}
-	c := &serverCache{byKey: map[string]*Servers{}, segments: map[netip.Prefix][]string{}}
-	for _, cidr := range sorted.Set(cidrs) {
-		if subnet, err := netip.ParsePrefix(cidr); err == nil {
-			c.subnets = append(c.subnets, subnet)
-		}
-	}
-	slices.SortStableFunc(c.subnets, func(a, b netip.Prefix) int { return cmp.Compare(b.Bits(), a.Bits()) })
-	return c
-}
-
-// narrowestSubnet returns the narrowest reported subnet that contains a VIP, or the zero Prefix. Subnets nest, so VIPs
-// with the same result are in the same subnets on every node.
-func (c *serverCache) narrowestSubnet(vip netip.Addr) netip.Prefix {
-	for _, subnet := range c.subnets {
-		if subnet.Contains(vip) {
-			return subnet
-		}
-	}
-	return netip.Prefix{}
 }
 
 // setKey encodes in c.key all properties of a group that determine which nodes can serve it, and on which interfaces.
-func (c *serverCache) setKey(g *announce.Group) {
+func (c *serverCache) setKey(g *announce.Group, outcomes *announce.Outcomes) {
 	key := strconv.AppendBool(c.key[:0], g.NoHealthChecks)
 	for _, vip := range g.Addresses {
-		key = append(c.narrowestSubnet(vip).AppendTo(key), ' ')
+		key = append(outcomes.NarrowestSubnet(vip).AppendTo(key), ' ')
 	}
 	key = appendCandidates(key, g.Candidates)
 	for _, candidates := range g.Covers {

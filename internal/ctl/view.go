@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -43,10 +44,17 @@ type View struct {
 	Proxies map[model.NodeName]model.NodeName
 	// Faults maps each node that fails a health check to that failure.
 	Faults map[model.NodeName]announce.Fault
+	// unconfirmed is the set of nodes that may be dead too, with nobody left to report that.
+	unconfirmed map[model.NodeName]bool
+	// KubeletLost is the set of nodes that Kubernetes has lost contact with.
+	KubeletLost map[model.NodeName]bool
+
+	// mu guards outcomes and servers, which cache their results. The web UI reads a View concurrently.
+	mu sync.Mutex
 	// outcomes is what the controller derives from the reports.
 	outcomes *announce.Outcomes
 	// servers caches the results of Servers.
-	servers *serverCache
+	servers serverCache
 
 	// Indexes of the cluster's objects.
 	Objects  map[model.ServiceKey]*corev1.Service
@@ -75,7 +83,7 @@ func NewView(c *cluster.State) *View {
 		v.services[v.Snapshot.Services[i].Key] = &v.Snapshot.Services[i]
 	}
 	v.addReports(snapshot.Reports(c.Objects))
-	v.servers = newServerCache(v.States)
+	v.servers = serverCache{byKey: map[string]*Servers{}}
 	return v
 }
 
@@ -124,12 +132,13 @@ func (v *View) AwaitsBGP(p cluster.ComponentPod) bool {
 // addReports combines the announcement plan with what the speakers report, as the controller does.
 func (v *View) addReports(reports announce.Reports) {
 	v.Speakers = maps.Clone(reports.Speakers)
-	v.Dead = reports.Dead()
+	v.judgeSpeakers(&reports)
 	v.Faults = v.currentFaults(&reports)
 	if len(reports.Speakers) == 0 {
 		v.assumeSpeakers(&reports)
 	}
 	reports.Forget(v.Dead)
+	reports.Forget(v.unconfirmed)
 	// The controller does not watch the speakers' Pods, so it takes longer to notice that these sessions have ended.
 	maps.DeleteFunc(reports.Sessions, func(node model.NodeName, _ announce.Sessions) bool {
 		return v.Down(api.ComponentSpeaker, string(node))
@@ -139,11 +148,32 @@ func (v *View) addReports(reports announce.Reports) {
 	v.BGPPaths = v.Announce.Paths(&reports)
 }
 
+// judgeSpeakers finds out which speakers run. The other speakers know that better than Kubernetes, which marks all Pods
+// of a node as not ready if only its kubelet stops.
+func (v *View) judgeSpeakers(reports *announce.Reports) {
+	v.Dead = reports.Dead()
+	v.unconfirmed = reports.Unconfirmed(func(node model.NodeName) bool {
+		return v.Down(api.ComponentSpeaker, string(node))
+	})
+	v.KubeletLost = map[model.NodeName]bool{}
+	for node, up := range reports.NodesUp { // iteration order does not affect the result
+		v.KubeletLost[node] = !up
+		if v.OnlyKubeletLost(node) && !v.LacksSpeaker(node) {
+			v.ready[placement{component: api.ComponentSpeaker, node: string(node)}] = true
+		}
+	}
+}
+
+// OnlyKubeletLost reports whether Kubernetes has lost contact with a node whose speaker the other speakers still reach.
+func (v *View) OnlyKubeletLost(node model.NodeName) bool {
+	return v.KubeletLost[node] && v.Speakers[node] != nil && !v.Dead[node] && !v.unconfirmed[node]
+}
+
 // assumeSpeakers adds a speaker for each node that may have one. It is for users who may not list ConfigurationStates,
 // without which no other report would count.
 func (v *View) assumeSpeakers(reports *announce.Reports) {
 	for i := range v.Snapshot.Nodes {
-		if node := v.Snapshot.Nodes[i].Name; !v.Down(api.ComponentSpeaker, string(node)) {
+		if node := v.Snapshot.Nodes[i].Name; v.speakerRuns(node) {
 			reports.Speakers[node] = &announce.Speaker{Node: node}
 		}
 	}
@@ -163,10 +193,12 @@ func (v *View) LacksSpeaker(node model.NodeName) bool {
 // WhyStale says why the reports of a node's speaker are out of date. It returns "" if they are current.
 func (v *View) WhyStale(node model.NodeName) string {
 	switch {
-	case v.Dead[node]:
-		return "other speakers cannot reach the node"
+	case v.KubeletLost[node] && !v.OnlyKubeletLost(node):
+		return "Kubernetes has lost contact with the node"
 	case v.Down(api.ComponentSpeaker, string(node)):
 		return "no speaker Pod is ready on the node"
+	case v.Dead[node]:
+		return "other speakers cannot reach its speaker"
 	}
 	return ""
 }
@@ -194,6 +226,8 @@ type Owner struct {
 
 // Owners returns the nodes that answer ARP and NDP for a part, sorted by name. Usually there is at most one.
 func (v *View) Owners(id model.Part) (owners []Owner) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	for _, report := range v.outcomes.Owners(id, v.recordedAnnouncer(id)) {
 		owners = append(owners, Owner{Node: string(report.Node), Interfaces: report.Interfaces})
 	}
@@ -247,6 +281,8 @@ func (v *View) AnnouncementFailure(id model.Part) reason.Reason {
 	if failure.Code == "" || !id.IP.IsValid() {
 		return failure
 	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	why := v.outcomes.Outcome(id, v.recordedAnnouncer(id)).Reason
 	if why.Good() {
 		return reason.Reason{}

@@ -35,6 +35,8 @@ type Metrics struct {
 	HealthFailovers prometheus.Counter
 	// Unanswered lists the Services and nodes on which most new TCP connections get no answer; set by the controller.
 	Unanswered Latest[Unanswered]
+	// NoBackup lists the Services that only one node can announce; set by the controller.
+	NoBackup Latest[NoBackup]
 	// Invalid lists the configuration objects whose condition Valid is False; set by the controller.
 	Invalid Latest[Invalid]
 	// Announced lists the IPs that this node announces; set by the speaker.
@@ -54,6 +56,9 @@ type UnhealthyNode struct{ Node, Reason string }
 
 // Unanswered is a Service whose clients get no answer on a node that announces it.
 type Unanswered struct{ Service, Node string }
+
+// NoBackup is a Service that only one node can announce, although its Pods would allow more.
+type NoBackup struct{ Service, Node string }
 
 // Invalid is a configuration object with an error.
 type Invalid struct{ Kind, Name, Reason string }
@@ -119,6 +124,13 @@ func addHealth(m *Metrics) {
 		values: func(u *Unanswered) []string { return []string{u.Service, u.Node} },
 		metrics: presence[Unanswered]("herald_service_clients_unanswered",
 			"1 per Service and announcing node where most new TCP connections get no answer."),
+	})
+	addGroup(m, &group[NoBackup]{
+		state:  m.NoBackup.Get,
+		labels: []string{"service", "node"},
+		values: func(n *NoBackup) []string { return []string{n.Service, n.Node} },
+		metrics: presence[NoBackup]("herald_service_no_backup",
+			"1 per Service that only this node can announce, although its Pods would allow more."),
 	})
 	failovers := m.counter("herald_health_check_failovers_total", "Services moved off a hung node.")
 	m.HealthFailovers = failovers.WithLabelValues()

@@ -126,7 +126,7 @@ func (r *Outcomes) nobodyAnswers(id model.Part, last model.NodeName) Outcome {
 	}
 	var texts []string
 	for _, c := range firstListed(group.Candidates) {
-		idle := group.IdleReason(c.Node, speakers[c.Node])
+		idle := r.IdleReason(group, c.Node)
 		if idle.Code == reason.ProxyNotReady {
 			code = idle.Code
 		}
@@ -140,37 +140,37 @@ func (r *Outcomes) nobodyAnswers(id model.Part, last model.NodeName) Outcome {
 	return Outcome{Announcer: Announcer{LastOwner: last}, Reason: why, Delay: Debounce}
 }
 
-// IdleReason explains why a candidate does not answer for a group that has no owner. speaker is the status of the
-// candidate's speaker, or nil if that is not running.
-func (g *Group) IdleReason(node model.NodeName, speaker *Speaker) reason.Reason {
+// IdleReason explains why a candidate does not answer for a group that has no owner.
+func (r *Outcomes) IdleReason(g *Group, node model.NodeName) reason.Reason {
+	speaker := r.reports.Speakers[node]
 	if speaker == nil {
 		return reason.New(reason.NodeNotAlive, "%s", noSpeakerText(node))
 	}
-	isUp := func(name string) bool { return slices.Contains(speaker.Interfaces, name) }
-	for i, ip := range g.Addresses {
-		c, ok := g.CandidateFor(i, node)
-		if !ok || speaker.Interfaces == nil {
-			continue
-		}
-		switch link := speaker.failedLink(ip); {
-		case c.Interfaces == nil && link != "":
-			return reason.New(reason.NodeNoInterface,
-				"node %q has lost the link on %s, its interface in the subnet of %s", node, link, ip)
-		case c.Interfaces == nil && len(speaker.Interfaces) == 0:
-			return reason.New(reason.NodeNoInterface, "node %q has no usable interface", node)
-		case c.Interfaces != nil && !slices.ContainsFunc(c.Interfaces, isUp):
-			text := fmt.Sprintf("node %q has none of the interfaces %s up", node, strings.Join(c.Interfaces, ", "))
-			if g.Covers != nil {
-				text += fmt.Sprintf(" (required for %s)", ip)
-			}
-			return reason.New(reason.NodeNoInterface, "%s", text)
-		}
+	if vip, lacks := g.lacksInterface(speaker, r.segments.requiredSegments(g)); lacks {
+		return reason.New(reason.NodeNoInterface, "node %q %s", node, g.missingInterfaceText(speaker, vip))
 	}
 	if text := speaker.WaitText(g.HealthPort); text != "" {
 		return reason.New(reason.ProxyNotReady, "node %q is %s", node, text)
 	}
 	return reason.New(reason.NodeNotElected,
 		"node %q is eligible to answer for %s, which has no owner yet", node, list(g.Addresses))
+}
+
+// missingInterfaceText says what a node lacks to answer for the i-th VIP, according to lacksInterface.
+func (g *Group) missingInterfaceText(speaker *Speaker, i int) string {
+	ip := g.Addresses[i]
+	c, _ := g.CandidateFor(i, speaker.Node)
+	switch link := speaker.failedLink(ip); {
+	case c.Interfaces != nil && g.Covers != nil:
+		return fmt.Sprintf("has none of the interfaces %s up (required for %s)", strings.Join(c.Interfaces, ", "), ip)
+	case c.Interfaces != nil:
+		return fmt.Sprintf("has none of the interfaces %s up", strings.Join(c.Interfaces, ", "))
+	case link != "":
+		return fmt.Sprintf("has lost the link on %s, its interface in the subnet of %s", link, ip)
+	case len(speaker.Interfaces) == 0:
+		return "has no usable interface"
+	}
+	return fmt.Sprintf("has no interface in the subnet of %s", ip)
 }
 
 func noSpeakerText(node model.NodeName) string {

@@ -126,6 +126,8 @@ type Outcomes struct {
 	*Result
 	reports *Reports
 	finder  pathFinder
+	// segments knows which nodes are on the network of a VIP.
+	segments *segmentIndex
 	// paths caches the results of pathsOf.
 	paths map[model.Part][]Path
 	// proxies maps each node whose speaker is down to a node that answers ARP and NDP on its behalf, if any does.
@@ -145,6 +147,7 @@ func (r *Result) Outcomes(reports *Reports) *Outcomes {
 		Result:     r,
 		reports:    reports,
 		finder:     r.newPathFinder(reports),
+		segments:   newSegmentIndex(reports),
 		proxies:    reports.Proxies(),
 		arpOnly:    reports.arpOnly(),
 		faults:     reports.Faults(),
@@ -217,9 +220,10 @@ func CombineOutcomes(parts []model.Part, outcomes []Outcome) Outcome {
 // precedence: BGP is considered only if no node reports owning the part. A Suppressed report is from an elected owner
 // that does not answer, as when another host uses the VIP.
 func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
-	owners := r.reports.current(id)
+	reported := r.reportedAs(id)
+	owners := r.reports.current(reported)
 	last := previous.LastOwner
-	answering := r.reports.Answering(id)
+	answering := r.reports.Answering(reported)
 	switch {
 	case len(answering) > 1: // first, because each of them may report the others as a conflict
 		return r.answeredBySeveral(id, answering)
@@ -255,10 +259,29 @@ func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
 	return out
 }
 
+// reportedAs returns the part under which the speakers report the owner of a part. That is another one for a moment
+// after a Service has gained or lost its second IP of a family: the owner of the IP that stays keeps answering, but
+// has yet to replace its report.
+func (r *Outcomes) reportedAs(id model.Part) model.Part {
+	g, hasGroup := r.Group(id)
+	if !hasGroup || len(r.reports.Services[id]) > 0 {
+		return id
+	}
+	svc := r.part(id).Service
+	ip := svc.Assigned[0]
+	switch {
+	case slices.Contains(svc.Tentative, ip) || !g.Has(ip):
+		return id
+	case id.IP.IsValid():
+		return id.Service.Whole()
+	}
+	return model.Part{Service: id.Service, IP: ip}
+}
+
 // Owners returns the nodes that answer ARP and NDP for a part, sorted by name. An owner whose speaker is down, or whose
 // kernel answers for its own IP, has a Report with only its name. previous is as for Outcome.
 func (r *Outcomes) Owners(id model.Part, previous Announcer) []Report {
-	if answering := r.reports.Answering(id); len(answering) > 0 {
+	if answering := r.reports.Answering(r.reportedAs(id)); len(answering) > 0 {
 		return answering
 	}
 	if _, hasGroup := r.Group(id); !hasGroup {

@@ -697,7 +697,13 @@ func TestIdleCandidate(t *testing.T) {
 				Text: `node "a" is eligible to answer for 192.0.2.1, 2001:db8::1, which has no owner yet`,
 			}},
 	} {
-		if diff := cmp.Diff(tt.want, g.IdleReason("a", tt.speaker)); diff != "" {
+		reports := announce.Reports{Speakers: map[model.NodeName]*announce.Speaker{}}
+		if tt.speaker != nil {
+			tt.speaker.Node = "a"
+			reports.Speakers["a"] = tt.speaker
+		}
+		plan := announce.Plan(&model.Snapshot{}, "")
+		if diff := cmp.Diff(tt.want, plan.Outcomes(&reports).IdleReason(&g, "a")); diff != "" {
 			t.Errorf("%+v (-want +got):\n%s", tt.speaker, diff)
 		}
 	}
@@ -778,6 +784,27 @@ func TestOutcomeForOwnIP(t *testing.T) {
 		got := plan.Outcomes(&reports).Outcome(model.Part{Service: key}, announce.Announcer{})
 		if got.Reason.Code != tt.want {
 			t.Errorf("%s: got %v, want %s", tt.name, got.Reason, tt.want)
+		}
+	}
+}
+
+// A speaker whose kubelet is silent counts as running only while enough others are left to report that it has stopped.
+func TestUnconfirmed(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ nodes, lost, want int }{
+		{nodes: 1, lost: 0, want: 0},
+		{nodes: 1, lost: 1, want: 1},
+		{nodes: 3, lost: 2, want: 0},
+		{nodes: 3, lost: 3, want: 3},
+		{nodes: 100, lost: 49, want: 0},
+		{nodes: 100, lost: 99, want: 99},
+	} {
+		reports := announce.Reports{Speakers: map[model.NodeName]*announce.Speaker{}}
+		for i := range tt.nodes {
+			reports.Speakers[model.NodeName(fmt.Sprint("n", i))] = &announce.Speaker{KubeletLost: i < tt.lost}
+		}
+		if got := len(reports.Unconfirmed(nil)); got != tt.want {
+			t.Errorf("%d of %d kubelets are lost: %d speakers are unconfirmed, want %d", tt.lost, tt.nodes, got, tt.want)
 		}
 	}
 }

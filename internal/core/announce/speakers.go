@@ -54,6 +54,8 @@ type Speaker struct {
 	// Subnets are the subnets of those interfaces. DownSubnets maps the CIDRs of failed interfaces to their names.
 	Subnets     []netip.Prefix
 	DownSubnets map[string]string
+	// SecondarySubnets are those of Subnets that are not on the interface with the default route.
+	SecondarySubnets []netip.Prefix
 	// DataPlane is what forwards the Service traffic of its node.
 	DataPlane model.DataPlane
 	// KubeletLost means that Kubernetes has lost contact with the node's kubelet.
@@ -96,9 +98,12 @@ func (s *Speaker) WaitText(healthPort uint16) string {
 // failedLink names the node's failed interface in the subnet of an IP. It returns "" if there is none, or if another
 // interface in that subnet works.
 func (s *Speaker) failedLink(ip netip.Addr) string {
+	if len(s.DownSubnets) == 0 {
+		return ""
+	}
 	for _, cidr := range slices.Sorted(maps.Keys(s.DownSubnets)) {
 		subnet, err := netip.ParsePrefix(cidr)
-		if err == nil && subnet.Contains(ip) && !model.AnyContains(s.Subnets, ip) {
+		if err == nil && subnet.Contains(ip) && !anyContains(s.Subnets, ip) {
 			return s.DownSubnets[cidr]
 		}
 	}
@@ -140,6 +145,9 @@ type Reports struct {
 	// NodesInService is the set of nodes that are Ready, and neither cordoned nor being deleted. On any other node, a
 	// speaker that stops withdraws its routes despite graceful restart.
 	NodesInService map[model.NodeName]bool
+
+	// stopped has the speakers that Forget has removed. Only their subnets still matter.
+	stopped map[model.NodeName]*Speaker
 }
 
 // Dead returns the nodes whose speakers have stopped, although their status objects may still exist. The controller and
@@ -173,6 +181,27 @@ func isDead(suspect, reporter *Speaker) bool {
 		return suspect.KubeletLost
 	}
 	return suspect.reaches(reporter.Node)
+}
+
+// Unconfirmed returns the nodes whose speakers may have stopped without being Dead, because too few are left to report
+// that. For example, if all nodes lose power, the last reports say that all speakers reach each other.
+//
+// A speaker is in doubt if Kubernetes has lost contact with its kubelet, or if inDoubt says so, which may be nil. The
+// other speakers are witnesses: as long as they do not list it as unreachable, it still runs. Each reports on only
+// ReportedPeers others, so a large cluster needs a majority of witnesses.
+func (r *Reports) Unconfirmed(inDoubt func(model.NodeName) bool) map[model.NodeName]bool {
+	doubtful := map[model.NodeName]bool{}
+	for node, speaker := range r.Speakers { // iteration order does not affect the result
+		if speaker.KubeletLost || (inDoubt != nil && inDoubt(node)) {
+			doubtful[node] = true
+		}
+	}
+	witnesses := len(r.Speakers) - len(doubtful)
+	allReportOnAll := len(r.Speakers) <= 1+ReportedPeers
+	if witnesses > len(doubtful) || (allReportOnAll && witnesses > 0) {
+		return nil
+	}
+	return doubtful
 }
 
 // Proxies maps each node for which others do proxy ARP and NDP to the first of those others, by name.
@@ -236,6 +265,12 @@ func (r *Reports) PartitionHint(node model.NodeName) string {
 // because reports outlive a speaker's Pod, so that the next Pod need not write them again.
 func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 	for name := range nodes {
+		if speaker := r.Speakers[name]; speaker != nil {
+			if r.stopped == nil {
+				r.stopped = map[model.NodeName]*Speaker{}
+			}
+			r.stopped[name] = speaker
+		}
 		delete(r.Speakers, name)
 		delete(r.NodesUp, name)
 	}

@@ -90,6 +90,7 @@ const (
 	NodeLacksIP            Code = "IPOfOtherNode"
 	NodeNoEndpoint         Code = "NoLocalEndpoint"
 	NodeNoInterface        Code = "NoInterface"
+	NoBackup               Code = "NoBackup"
 	NodeNotAlive           Code = "NoLiveSpeaker"
 	NodeNoPeer             Code = "NoPeer"
 )
@@ -178,7 +179,8 @@ func allocationReasons() []Info {
 		{
 			Code: SecondFamilyMissing, Subject: Allocated, Good: true,
 			Meaning: "A PreferDualStack Service received only one IP family.",
-			Fix:     "Add addresses of the missing family to a pool.",
+			Fix: "If the Service requests an IP of the missing family, request one that is available. " +
+				"Otherwise, add addresses of that family to a pool.",
 		},
 		{
 			Code: NoPools, Subject: Allocated,
@@ -380,8 +382,8 @@ func announcementReasons() []Info {
 		},
 		{
 			Code: NoSpeaker, Subject: Announced,
-			Meaning: "No eligible node runs a speaker.",
-			Fix:     "Check the speaker Pods on these nodes.",
+			Meaning: "No eligible node has a working speaker.",
+			Fix:     "Check that these nodes are up and connected, then check their speaker Pods.",
 		},
 		{
 			Code: NoSession, Subject: Announced,
@@ -453,6 +455,12 @@ func nodeReasons() []Info {
 			Meaning: "The node announces the Service.",
 		},
 		{
+			Code: NoBackup, Subject: Node, Good: true,
+			Meaning: "Only this node can announce the Service, although its Pods would allow more.",
+			Fix: "Make a second node available. Check the advertisement's nodeSelectors, " +
+				"and the other nodes' speakers, interfaces and BGP sessions.",
+		},
+		{
 			Code: NodeNotElected, Subject: Node, Good: true,
 			Meaning: "The node is eligible, but another was elected.",
 		},
@@ -492,13 +500,14 @@ func nodeReasons() []Info {
 		},
 		{
 			Code: NodeNoInterface, Subject: Node,
-			Meaning: "The selected interfaces are missing or down.",
-			Fix:     "Restore the link, or fix the L2Advertisement's interfaces if it lists any.",
+			Meaning: "The node's interfaces for the VIP are missing or down.",
+			Fix: "Restore the link, connect the node to the VIP's subnet, " +
+				"or fix the L2Advertisement's interfaces if it lists any.",
 		},
 		{
 			Code: NodeNotAlive, Subject: Node,
 			Meaning: "No heartbeats arrive from the node's speaker.",
-			Fix:     "Check the speaker Pod, and open the memberlist port (default 7946) between nodes.",
+			Fix:     "Check that the node is up and connected to the network, then check its speaker Pod and log.",
 		},
 		{
 			Code: NodeNoPeer, Subject: Node,
@@ -706,10 +715,10 @@ func objectReasons() []Info {
 		},
 		{
 			Code: BGPOnlyInSubnet, Subject: Object, Good: true,
-			Meaning: "The pool overlaps a node's subnet, but is advertised only with BGP. Clients in that subnet " +
-				"use ARP or NDP instead of the router, and no node replies.",
-			Fix: "If that subnet has clients, add an L2Advertisement for the pool, or use addresses outside the " +
-				"subnet.",
+			Meaning: "A pool or a Service's IP is in a node's subnet, but is advertised only with BGP. Clients in " +
+				"that subnet use ARP or NDP instead of the router, and no node replies.",
+			Fix: "If that subnet has clients, cover the IPs with an L2Advertisement too, or use addresses outside " +
+				"the subnet.",
 		},
 		{
 			Code: AddressOutsidePool, Subject: Object,

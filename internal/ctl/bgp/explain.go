@@ -280,7 +280,7 @@ func routesMissing(v *ctl.View, reported *Session, desired *corebgp.Session, pla
 // SessionFix returns the advice for a session of the node that does not work.
 func SessionFix(v *ctl.View, node model.NodeName) string {
 	if v.WhyStale(node) != "" {
-		return "Check that the node and its speaker are running."
+		return ctl.FixOf(reason.NodeNotAlive)
 	}
 	return "Fix the session: docs/troubleshooting.md explains the errors."
 }

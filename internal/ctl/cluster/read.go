@@ -67,6 +67,7 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, err
 	r.filterServices(opt.Also)
 	r.readJournal()
 	r.addPods()
+	r.findChartLeftovers()
 	if opt.LeaderAndKubeProxy {
 		r.readLeader()
 		r.readKubeProxy()
@@ -93,6 +94,8 @@ type reader struct {
 	err     error    // the first error
 	denied  []string // resources that the user may not list
 	missing []string // resources whose CustomResourceDefinitions are not installed
+	// chartObjectFlags has the --chart-objects flag of each controller Pod. It may contain passwords.
+	chartObjectFlags []string
 }
 
 func (r *reader) note(format string, args ...any) {
@@ -234,6 +237,10 @@ func (r *reader) addPod(p *corev1.Pod) {
 		PlainHTTP:      !args.Bool("metrics-secure", true),
 		L2RateLimit:    args.Int("l2-rate-limit"),
 	})
+	if component == api.ComponentController {
+		flag, _ := args.Value("chart-objects")
+		r.chartObjectFlags = append(r.chartObjectFlags, flag)
+	}
 	if class, ok := args.Value("lb-class"); ok {
 		c.LBClass = class
 	}

@@ -35,6 +35,8 @@ type State struct {
 	NoSpeakers      bool   `json:"noSpeakers,omitempty"`
 	// StrayPools are the pools, as namespace/name, in namespaces where no load balancer is installed.
 	StrayPools []string `json:"strayPools,omitempty"`
+	// ChartLeftovers are the objects that the chart has created, and that its values no longer mention.
+	ChartLeftovers []ChartLeftover `json:"chartLeftovers,omitempty"`
 	// Notes say what could not be read, and what was guessed.
 	Notes []string `json:"notes,omitempty"`
 	// Pods are Herald's Pods. The list is empty if there are none, or if the user may not list Pods.

@@ -19,7 +19,6 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
@@ -140,7 +139,7 @@ func (d Drain) l2Switchovers() (out []switchover) {
 		servers := d.view.Servers(g)
 		next, cached := successions[servers]
 		if !cached {
-			next = d.successionOf(g, servers)
+			next = d.successionOf(servers)
 			successions[servers] = next
 		}
 		for _, key := range g.Services {
@@ -158,9 +157,9 @@ type succession struct {
 	whyBreaks func() string
 }
 
-func (d Drain) successionOf(g *announce.Group, servers *ctl.Servers) succession {
-	unfit := func(c announce.Candidate) bool { return c.Node == d.node || !d.hasInterface(g, c.Node) }
-	nodes := ctl.MostPreferred(slices.DeleteFunc(slices.Clone(servers.Candidates), unfit))
+func (d Drain) successionOf(servers *ctl.Servers) succession {
+	isDrained := func(c announce.Candidate) bool { return c.Node == d.node }
+	nodes := ctl.MostPreferred(slices.DeleteFunc(slices.Clone(servers.Candidates), isDrained))
 	// The speakers choose one of these, so each of them must be able to forward the connections.
 	whyBreaks := sync.OnceValue(func() string { return ctl.FirstReason(nodes, d.view.WhyNodeCannotHandOff) })
 	return succession{nodes: nodes, whyBreaks: whyBreaks}
@@ -171,12 +170,6 @@ func (d Drain) successionOf(g *announce.Group, servers *ctl.Servers) succession 
 func (d Drain) cutsOff(svc *model.Service, successors []model.NodeName) bool {
 	lacksPods := func(node model.NodeName) bool { return svc.EndpointsOn(node) == 0 }
 	return svc.Local && !lacksPods(d.node) && slices.ContainsFunc(successors, lacksPods)
-}
-
-// hasInterface reports whether a node may have an interface on which it can answer for the VIPs of a group.
-func (d Drain) hasInterface(g *announce.Group, node model.NodeName) bool {
-	speaker := d.view.Speakers[node]
-	return speaker == nil || g.IdleReason(node, speaker).Code != reason.NodeNoInterface
 }
 
 // bgpSwitchovers returns a switchover for each part of a Service that the node announces with BGP. A part is the whole

@@ -12,8 +12,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/core/sorted"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -105,19 +103,6 @@ func (e *explanation) returnPathLines() (lines []string) {
 		}
 	}
 	return lines
-}
-
-// failoverLines describes the failover times of the nodes that may announce the Service in L2 mode.
-func (e *explanation) failoverLines() []string {
-	var nodes []model.NodeName
-	for _, id := range e.view.Announce.Parts(e.key) {
-		if group, ok := e.view.Announce.Group(id); ok {
-			for _, c := range group.Candidates {
-				nodes = append(nodes, c.Node)
-			}
-		}
-	}
-	return ctl.FailoverLines(e.view.FailoverTimes(sorted.Set(nodes)))
 }
 
 // reservationLines describes the IPReservations that the Service may use, and adds advice on their problems.

@@ -152,9 +152,10 @@ func (e *explanation) explainServed() {
 	e.addSection("Reservations", e.reservationLines())
 	e.explainAnnouncement()
 	e.explainConfiguration()
+	e.explainBGPOnlyIPs()
 	e.addSection("Routers", e.routerHints)
 	e.addSection("Clients", e.clientLines())
-	e.addSection("Failover time", e.failoverLines())
+	e.explainFailover()
 	e.addSection("Kernel rules", e.ruleLines())
 	e.addSection("Replies", e.returnPathLines())
 	e.addSection("Pods on dead nodes", e.deadNodeLines())
@@ -176,6 +177,15 @@ func (e *explanation) explainConfiguration() {
 		if usesPool && p.Reason.Good() && ctl.NeedsAttention(p.Reason) {
 			e.causes = append(e.causes, fmt.Sprintf("%s %s reports %s", p.Kind, p.Name, p.Reason))
 			e.adviseFor(p.Reason.Code)
+		}
+	}
+}
+
+// explainBGPOnlyIPs points out the IPs that their neighbors cannot reach, because no node answers ARP or NDP for them.
+func (e *explanation) explainBGPOnlyIPs() {
+	for _, p := range e.view.Parts(e.key) {
+		if why := e.view.BGPOnlyInSubnet(p); why.Code != "" && !slices.Contains(e.causes, why.String()) {
+			e.causes = append(e.causes, why.String())
 		}
 	}
 }

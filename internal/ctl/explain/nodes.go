@@ -180,14 +180,12 @@ func (e *explanation) candidateReason(g *announce.Group, name model.NodeName, ha
 	if fault := e.view.HarmfulFault(g, name); fault.Code != "" {
 		return fault
 	}
-	if e.view.Down(api.ComponentSpeaker, string(name)) {
-		return reason.New(reason.NodeNotAlive, "has no ready speaker Pod")
+	if why := e.view.WhyStale(name); why != "" {
+		return reason.New(reason.NodeNotAlive, "%s", why)
 	}
-	if e.view.Dead[name] {
-		return reason.New(reason.NodeNotAlive, "is unreachable from the other speakers")
-	}
-	if s := e.view.Speakers[name]; !hasOwner && s != nil {
-		if why := g.IdleReason(name, s); why.Code != reason.NodeNotElected {
+	if e.view.Speakers[name] != nil {
+		why := e.view.IdleReason(g, name)
+		if why.Code == reason.NodeNoInterface || (!hasOwner && why.Code != reason.NodeNotElected) {
 			return why
 		}
 	}

@@ -91,7 +91,7 @@ func TestExplainEveryIneligibleNode(t *testing.T) {
 		},
 	}
 	moreSpecificFix := map[reason.Code]string{
-		reason.NodeNotAlive: "Check the speaker Pods on these nodes.",
+		reason.NodeNotAlive: "Check that these nodes are up and connected, then check their speaker Pods.",
 		reason.NodeNoPeer:   "Create a BGPPeer for each router.",
 	}
 	for _, info := range failures(reason.Node) {

@@ -118,8 +118,10 @@ func (s *Status) checkFailover(v *ctl.View) {
 	if len(v.Snapshot.L2Advertisements) == 0 {
 		return
 	}
-	nodes := slices.Sorted(maps.Keys(v.Speakers))
-	s.Failover = v.FailoverTimes(nodes)
+	nodes := currentSpeakers(v)
+	if len(nodes) > 1 { // otherwise no node could take over
+		s.Failover = v.FailoverTimes(nodes)
+	}
 	s.checkFastFailover(v, nodes)
 
 	var slowBonds []v1beta1.BondStatus

@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/bgp"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	kubestatus "github.com/heraldlb/herald/internal/kube/status"
@@ -44,7 +45,7 @@ type Status struct {
 	Pools    []PoolFill `json:"pools"`
 	// ControlPlane is nil unless Herald serves a control-plane VIP.
 	ControlPlane *ControlPlane `json:"controlPlane,omitempty"`
-	// Failover is empty without L2Advertisements.
+	// Failover is empty without L2Advertisements, or with only one working speaker.
 	Failover []ctl.FailoverTime `json:"failover,omitempty"`
 	// Problems keep clients from reaching a Service, or will do so at the next failure.
 	Problems []Finding `json:"problems"`
@@ -181,6 +182,7 @@ func New(v *ctl.View) Status {
 	s.checkKubeProxy(v)
 	s.checkObjects(v)
 	s.checkStrayPools(v)
+	s.checkChartLeftovers(v)
 	s.checkInterference(v)
 	if !s.NoSpeakers {
 		s.checkSessions(v)
@@ -252,13 +254,12 @@ func (s *Status) checkPods(v *ctl.View) (reported map[model.NodeName]bool) {
 		case v.AwaitsBGP(p):
 			s.warning(onNode(kindSpeaker, p.Node), "",
 				"the Pod is not ready until it has advertised its BGP routes, or speaker.bgpReadyTimeout has passed")
+		case v.OnlyKubeletLost(node):
+			s.warning(named("Node", p.Node), "", "Kubernetes has lost contact with its kubelet, "+
+				"but its speaker still runs and keeps announcing: check the kubelet")
 		case v.Down(api.ComponentSpeaker, p.Node) && !reported[node]:
 			reported[node] = true
-			text := "no speaker is ready on the node, so it cannot take over VIPs, and will soon lose any that it owns"
-			if proxy := v.Proxies[node]; proxy != "" {
-				text = "no speaker is ready: " + describeProxy(proxy)
-			}
-			s.problem(onNode(kindSpeaker, p.Node), "", "%s", text)
+			s.problem(onNode(kindSpeaker, p.Node), reason.NodeNotAlive, "%s: %s", v.WhyStale(node), whatToCheck(v, p))
 		}
 	}
 	return reported
@@ -275,20 +276,35 @@ func (s *Status) checkReachability(v *ctl.View, skip map[model.NodeName]bool) {
 	}
 	reports := announce.Reports{Speakers: v.Speakers}
 	for _, node := range slices.Sorted(maps.Keys(unreachableFrom)) {
+		observers := render.Enumerate(unreachableFrom[node], 3)
+		f := newFinding(onNode(kindSpeaker, string(node)), reason.NodeNotAlive, "")
 		var detail string
 		switch {
 		case skip[node], v.Faults[node].Code == reason.NodeHung: // it has a finding of its own
 			continue
 		case !v.Dead[node]:
 			detail = reports.PartitionHint(node)
+			f.Fix = "" // the node and its speaker are up
 		case v.Proxies[node] != "":
 			detail = describeProxy(v.Proxies[node])
 		default:
-			detail = "other nodes answer for its addresses"
+			detail = "the node is down or disconnected, or its speaker has stopped"
 		}
-		s.problem(onNode(kindSpeaker, string(node)), reason.NodeNotAlive,
-			"unreachable from the speaker on %s: %s", render.Enumerate(unreachableFrom[node], 3), detail)
+		f.Text = fmt.Sprintf("unreachable from the speaker on %s: %s", observers, detail)
+		s.Problems = append(s.Problems, f)
 	}
+}
+
+// whatToCheck completes the finding about a speaker Pod that is not ready.
+func whatToCheck(v *ctl.View, p cluster.ComponentPod) string {
+	node := model.NodeName(p.Node)
+	switch {
+	case v.Proxies[node] != "":
+		return describeProxy(v.Proxies[node])
+	case v.KubeletLost[node]:
+		return "check that it is up and connected to the network"
+	}
+	return "check the Pod's events and log"
 }
 
 // describeProxy says what happens to the VIPs of a node whose speaker is down, while the node proxy answers ARP and NDP
@@ -415,24 +431,34 @@ func (s *Status) checkServices(v *ctl.View) {
 	}
 }
 
-// checkParts adds a problem for each part of a Service that clients cannot reach, and reports whether they reach all. A
-// part is a set of IPs that are announced together.
-func (s *Status) checkParts(v *ctl.View, key model.ServiceKey) (reachable bool) {
-	reachable = true
+// checkParts adds a problem for each part of a Service that clients cannot reach, and reports whether all are announced.
+// A part is a set of IPs that are announced together.
+func (s *Status) checkParts(v *ctl.View, key model.ServiceKey) (announced bool) {
+	announced = true
 	for _, p := range v.Parts(key) {
-		why, unreachable := v.WhyUnreachable(p)
-		if !unreachable {
-			continue
-		}
-		reachable = false
 		about := named(kindService, key.String())
 		if p.ID.IP.IsValid() {
 			about.address = p.ID.IP
 			about.about += " at " + p.ID.IP.String()
 		}
-		s.problem(about, why.Code, "%s", why.Text)
+		if why, unreachable := v.WhyUnreachable(p); unreachable {
+			announced = false
+			s.problem(about, why.Code, "%s", why.Text)
+		} else if !s.NoSpeakers {
+			s.checkAnnouncedPart(v, p, about)
+		}
 	}
-	return reachable
+	return announced
+}
+
+// checkAnnouncedPart warns if some clients cannot reach a part, or if the failure of one node would cut off all.
+func (s *Status) checkAnnouncedPart(v *ctl.View, p ctl.Part, about subject) {
+	if why := v.BGPOnlyInSubnet(p); why.Code != "" {
+		s.warning(about, why.Code, "%s", why.Text)
+	}
+	if node := v.SoleNode(p.ID); node != "" {
+		s.warning(about, reason.NoBackup, "only %s can announce it, so it goes down with that node", node)
+	}
 }
 
 // maxFullPools is how many full pools are reported one by one. More than that share a line.
@@ -481,6 +507,14 @@ func (s *Status) checkStrayPools(v *ctl.View) {
 	for _, pool := range v.Cluster.StrayPools {
 		s.warning(named(snapshot.KindPool, pool), "",
 			"it has no effect: recreate it and its advertisements in Herald's namespace, %s", v.Cluster.Namespace)
+	}
+}
+
+// checkChartLeftovers warns about objects that stay in effect although the chart values no longer mention them.
+func (s *Status) checkChartLeftovers(v *ctl.View) {
+	for _, o := range v.Cluster.ChartLeftovers {
+		s.warning(named(o.Kind, o.Name), "", "the chart created it, but no value defines it now: "+
+			"add it to the values again, or delete it by setting %s", o.DeletedBy)
 	}
 }
 

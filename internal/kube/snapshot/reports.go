@@ -79,6 +79,8 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Unreachable: nodeNames(sorted.Set(s.Status.Unreachable)),
 			Hung:        nodeNames(sorted.Set(s.Status.Hung)),
 			Health:      healthReport(s.Status.Health),
+
+			SecondarySubnets: parsePrefixes(s.Status.SecondarySubnets),
 		}
 		for _, condition := range s.Status.WaitingFor {
 			speaker.WaitingFor = append(speaker.WaitingFor, readiness.Condition(condition))

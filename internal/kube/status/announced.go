@@ -37,6 +37,19 @@ func HasNewIP(r snapshot.Record) bool {
 	return r.Announcer.Active() && len(r.Tentative) > 0
 }
 
+// AwaitNewIP returns the write that removes a True heraldlb.io/Announced condition from a Service with an IP that has
+// never been announced, and whether that write is needed. Like a new Service, it then has no condition until the
+// outcome is known, so that "kubectl wait" waits for the new IP. record is the current Record of svc.
+func AwaitNewIP(svc *corev1.Service, record snapshot.Record) (Write, bool) {
+	hasNewIP := len(record.TentativeOf(snapshot.Assigned(svc))) > 0
+	if !hasNewIP || !meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced) {
+		return Write{}, false
+	}
+	next := editableCopy(svc)
+	meta.RemoveStatusCondition(&next.Status.Conditions, api.ConditionAnnounced)
+	return servicePatch(svc, next)
+}
+
 // Announced returns the write that stores an outcome in the heraldlb.io/Announced condition and the Record of a
 // Service, and whether that write is needed. record is the current Record of svc. If the owner announces only some of
 // the IPs, inUse lists the ones that it skips because other hosts use them.
