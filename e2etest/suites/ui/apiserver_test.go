@@ -4,14 +4,17 @@ package ui
 
 import (
 	"encoding/json"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // resources are those that the fake API server has, with their kinds and their lists in a dump. It answers other
@@ -32,15 +35,31 @@ type apiServer struct {
 
 	mu       sync.Mutex // guards the fields below
 	lists    map[string][]object
-	watches  []chan object // the watches of Services
+	log      []watchEvent  // the resource version is its length
+	appended chan struct{} // closed and replaced when the log grows
 	noWatch  bool          // watching is forbidden
 	isSilent bool          // requests get no answer, and watches no events
+	// servicesStall is isSilent for the requests about Services only.
+	servicesStall bool
+}
+
+// watchEvent is a change to an object in a list of a dump.
+type watchEvent struct {
+	list   string
+	Type   string `json:"type"`
+	Object object `json:"object"`
 }
 
 // startAPIServer serves a cluster with the Services web and api, until the test ends.
 func startAPIServer(t *testing.T) *apiServer {
 	t.Helper()
-	a := &apiServer{lists: objects(size{nodes: 3, services: 2})}
+	return serve(t, objects(size{nodes: 3, services: 2}))
+}
+
+// serve serves these objects until the test ends.
+func serve(t *testing.T, lists map[string][]object) *apiServer {
+	t.Helper()
+	a := &apiServer{lists: lists, appended: make(chan struct{})}
 	a.Server = httptest.NewServer(a)
 	t.Cleanup(a.stop)
 	return a
@@ -67,43 +86,63 @@ func (a *apiServer) set(flag *bool, value bool) {
 }
 
 // deleteFirstService deletes shop/web.
-func (a *apiServer) deleteFirstService() {
+func (a *apiServer) deleteFirstService() { a.remove("services", 0, 1) }
+
+// remove deletes the objects from index i up to j of a list, and returns them.
+func (a *apiServer) remove(list string, i, j int) []object {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	deleted := object{"apiVersion": "v1", "kind": "Service", "metadata": a.lists["services"][0]["metadata"]}
-	a.lists["services"] = a.lists["services"][1:]
-	if a.isSilent {
-		return
+	removed := a.lists[list][i:j]
+	a.lists[list] = slices.Concat(a.lists[list][:i], a.lists[list][j:])
+	a.record(list, "DELETED", removed)
+	return removed
+}
+
+// add creates objects.
+func (a *apiServer) add(list string, added []object) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lists[list] = slices.Concat(a.lists[list], added)
+	a.record(list, "ADDED", added)
+}
+
+// record appends events to the log. The caller must hold a.mu.
+func (a *apiServer) record(list, eventType string, changed []object) {
+	for _, o := range changed {
+		a.log = append(a.log, watchEvent{list: list, Type: eventType, Object: o})
 	}
-	for _, events := range a.watches {
-		events <- object{"type": "DELETED", "object": deleted}
-	}
+	close(a.appended)
+	a.appended = make(chan struct{})
+}
+
+// stalls reports whether requests for a resource hang. The caller must hold a.mu.
+func (a *apiServer) stalls(name string) bool {
+	return a.isSilent || (a.servicesStall && name == "services")
 }
 
 func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := path.Base(r.URL.Path)
 	resource, known := resources[name]
 	isWatch := r.URL.Query().Has("watch")
-	events := make(chan object, 1)
 	a.mu.Lock()
-	items, noWatch, isSilent := a.lists[resource.list], a.noWatch, a.isSilent
-	if isWatch && name == "services" {
-		a.watches = append(a.watches, events)
-	}
+	items, version, noWatch, stalls := a.lists[resource.list], len(a.log), a.noWatch, a.stalls(name)
 	a.mu.Unlock()
 
 	w.Header().Set("Content-Type", "application/json")
 	switch {
-	case isSilent:
+	case stalls:
 		<-r.Context().Done()
 	case isWatch && noWatch, slices.Contains([]string{"pods", "daemonsets", "resourcequotas"}, name):
 		w.WriteHeader(http.StatusForbidden)
 	case !known:
 		w.WriteHeader(http.StatusNotFound)
 	case isWatch:
-		stream(w, r, events)
+		a.stream(w, r, name)
 	default:
-		_ = json.NewEncoder(w).Encode(object{"apiVersion": apiVersion(r), "kind": resource.kind + "List", "items": items})
+		_ = json.NewEncoder(w).Encode(object{
+			"apiVersion": apiVersion(r), "kind": resource.kind + "List", "items": items,
+			"metadata": object{"resourceVersion": strconv.Itoa(version)},
+		})
 	}
 }
 
@@ -116,13 +155,45 @@ func apiVersion(r *http.Request) string {
 	return path.Join(elements[2:4]...)
 }
 
-func stream(w http.ResponseWriter, r *http.Request, events <-chan object) {
-	for http.NewResponseController(w).Flush() == nil {
+// stream answers a watch request. If the resource stalls meanwhile, the watch stays open, and never recovers.
+func (a *apiServer) stream(w http.ResponseWriter, r *http.Request, name string) {
+	version, _ := strconv.Atoi(r.URL.Query().Get("resourceVersion"))
+	var timeout <-chan time.Time
+	if d, err := time.ParseDuration(r.URL.Query().Get("timeoutSeconds") + "s"); err == nil {
+		timeout = time.After(d)
+	}
+	for timedOut := false; ; {
+		a.mu.Lock()
+		log, appended, stalls := a.log, a.appended, a.stalls(name)
+		a.mu.Unlock()
+		if stalls {
+			<-r.Context().Done()
+			return
+		}
+		for ; version < len(log); version++ {
+			if event := log[version]; event.list == resources[name].list {
+				event.Object = withType(event.Object, apiVersion(r), resources[name].kind, version+1)
+				_ = json.NewEncoder(w).Encode(event)
+			}
+		}
+		if http.NewResponseController(w).Flush() != nil || timedOut {
+			return
+		}
 		select {
-		case event := <-events:
-			_ = json.NewEncoder(w).Encode(event)
+		case <-appended:
+		case <-timeout:
+			timedOut = true
 		case <-r.Context().Done():
 			return
 		}
 	}
+}
+
+// withType returns a copy of an object with the fields that it needs in a watch event.
+func withType(o object, apiVersion, kind string, version int) object {
+	metadata := maps.Clone(o["metadata"].(object))
+	metadata["resourceVersion"] = strconv.Itoa(version)
+	o = maps.Clone(o)
+	maps.Copy(o, object{"apiVersion": apiVersion, "kind": kind, "metadata": metadata})
+	return o
 }

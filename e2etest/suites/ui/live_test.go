@@ -50,6 +50,12 @@ func TestLiveMeansCurrent(t *testing.T) {
 			end:   func(_ *tab, a *apiServer) { a.set(&a.isSilent, false) },
 		},
 		{
+			// The watch stalls first, and then the list that replaces it. Neither ever gets an answer.
+			name: "only Services stall", reason: "The API server is not responding.",
+			begin: func(_ *tab, a *apiServer) { a.set(&a.servicesStall, true) },
+			end:   func(_ *tab, a *apiServer) { a.set(&a.servicesStall, false) },
+		},
+		{
 			name: "heraldctl is suspended", reason: "heraldctl is not responding.",
 			begin: func(b *tab, _ *apiServer) { b.must(b.heraldctl.Process.Signal(syscall.SIGSTOP)) },
 			end:   func(b *tab, _ *apiServer) { b.must(b.heraldctl.Process.Signal(syscall.SIGCONT)) },
@@ -112,10 +118,57 @@ func TestUpdateKeepsFocus(t *testing.T) {
 			b := open(t, "--server", api.URL)
 			b.eval("document.querySelector(`" + apiLink + "`).focus()")
 			api.deleteFirstService()
-			b.waitFor(".live h1", "The Service is reachable")
+			b.waitFor(".live h1", "The Service is announced")
 			if focused := b.eval("document.activeElement.innerText"); focused != "shop/api" {
 				t.Errorf("the focus has moved to %q", focused)
 			}
 		})
 	}
+}
+
+// Faulty rows move to the top of the list. The focused row stays in its place, and so does a later page.
+func TestListKeepsItsPlace(t *testing.T) {
+	const focusedRow = `document.activeElement.innerText + " in row " + document.activeElement.closest("tr")?.rowIndex`
+	api := serve(t, objects(size{nodes: 3, services: 100}))
+	b := open(t, "--server", api.URL)
+	b.eval(`document.querySelectorAll("#services tbody a")[12].focus()`)
+	want := b.eval(focusedRow)
+	b.awaitPoll()
+	check := func(headline, rows string) {
+		t.Helper()
+		b.waitFor("h1", headline)
+		if got := b.eval(focusedRow); got != want {
+			t.Errorf("the focus is on %.40q, want %q", got, want)
+		}
+		b.waitFor("#services .pager", rows)
+	}
+	reports := api.remove("serviceL2Statuses", 70, 90)
+	check("21 of 100", "21–45")
+	api.add("serviceL2Statuses", reports)
+	b.waitFor("h1", "Services is unreachable")
+	check("1 of 100", "1–25")
+
+	b.click(`#services [aria-label^="Next"]`)
+	b.waitFor("#services .pager", "26–50")
+	want = b.text("#services tbody")
+	api.remove("serviceL2Statuses", 79, 99)
+	b.waitFor("#services .pager", "46–70")
+	if got := b.text("#services tbody"); got != want {
+		t.Errorf("the second page has changed to:\n%s", got)
+	}
+	b.click(`#services [aria-label^="Previous"]`)
+	b.waitFor("#services .pager", "21–45")
+}
+
+// awaitPoll waits until the page has sent a new request, which tells heraldctl where the focus is.
+func (b *tab) awaitPoll() {
+	b.Helper()
+	b.eval(`new Promise((resolve) => {
+		const original = fetch;
+		window.fetch = (...args) => {
+			window.fetch = original;
+			resolve();
+			return original(...args);
+		};
+	})`)
 }

@@ -27,7 +27,7 @@ func TestPage(t *testing.T) {
 	}{
 		{
 			name: "one", size: size{nodes: 1, services: 1}, lines: "2",
-			want: []string{"The Service is reachable", "Dump of 1 Mar 2026", "192.168.2.130", "node1", "1 VIP", "1 Pod"},
+			want: []string{"The Service is announced", "Dump of 1 Mar 2026", "192.168.2.130", "node1", "1 VIP", "1 Pod"},
 		},
 		{ // make pictures saves this case as docs/ui.png
 			name: "docs", size: size{nodes: 3, services: 4}, lines: "6",
@@ -100,4 +100,58 @@ func TestMarkupIsText(t *testing.T) {
 	if n := b.eval("document.images.length"); n != "0" {
 		t.Errorf("the page has %s images", n)
 	}
+}
+
+// TestSearch looks for what people copy from error messages, and for a Service that does not exist.
+func TestSearch(t *testing.T) {
+	lists := objects(size{nodes: 3, services: 2})
+	lists["ipReservations"] = []object{
+		{"metadata": meta("shop", "spare", nil), "spec": object{"addresses": []string{"192.168.2.200"}}},
+	}
+	b := open(t, "--from", dump(t, lists))
+	for text, want := range map[string]string{
+		"192.168.2.130:443": "1 Service found for “192.168.2.130:443”.",
+		"10.1.0.2":          "1 node found for “10.1.0.2”.",
+		"192.168.2.200":     "No Service found for “192.168.2.200”. IPReservation shop/spare holds this IP.",
+		"shop/we":           "No exact match for “shop/we”.",
+	} {
+		b.eval(fmt.Sprintf("location.hash = '?search=%s'", text))
+		if got := b.waitFor(".summary", "“"+text+"”"); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// Closing the details is a step in the history, like opening them.
+func TestBackAfterClosing(t *testing.T) {
+	b := open(t, "--from", dump(t, objects(size{nodes: 1, services: 1})))
+	b.click("#services tbody a")
+	b.waitFor("#details[open]", "Service shop/web has")
+	b.eval(`new Promise((resolve) => {
+		addEventListener("hashchange", () => resolve());
+		document.querySelector("#details").close();
+	})`)
+	b.eval("history.back()")
+	b.waitFor("#details[open]", "Service shop/web has")
+}
+
+// With all nodes down, no speaker is left to correct the last reports.
+func TestAllNodesDown(t *testing.T) {
+	lists := objects(size{nodes: 3, services: 2})
+	for i, node := range lists["nodes"] {
+		node["status"].(object)["conditions"] = []object{{"type": "Ready", "status": "Unknown"}}
+		labels := object{"metallb.io/component-type": "speaker", "metallb.io/node-name": fmt.Sprint("node", i+1)}
+		state := object{"metadata": meta(herald, fmt.Sprint("speaker-node", i+1), labels)}
+		lists["configurationStates"] = append(lists["configurationStates"], state)
+	}
+	for _, pod := range lists["pods"] {
+		pod["ready"] = false
+	}
+	b := open(t, "--from", dump(t, lists))
+	b.must(b.Show(1100, 1000, false))
+	b.screenshot("")
+	if got, want := b.text("h1"), "2 of 2 Services are unreachable"; got != want {
+		t.Errorf("got the headline %q, want %q", got, want)
+	}
+	b.waitFor("#nodes", "node1", "0 VIPs", "Kubernetes has lost contact with the node")
 }

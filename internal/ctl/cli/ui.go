@@ -104,6 +104,7 @@ func newWatcher(s *source, changed func()) (*cluster.Watcher, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Wrap(cluster.AbortStalled)
 	requests, err := kube.NewViewClient(cfg)
 	if err != nil {
 		return nil, err

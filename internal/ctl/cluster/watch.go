@@ -28,7 +28,7 @@ const (
 )
 
 // Watcher takes repeated snapshots of a cluster, with almost no load on the API server. It never returns an outdated
-// one: each list comes either from a watch that is still open, or from a new request. It is not safe for concurrent
+// one: each list comes either from a kube.Mirror that is current, or from a new request. It is not safe for concurrent
 // use.
 type Watcher struct {
 	client *watchedClient
@@ -65,8 +65,7 @@ func (w *Watcher) Read(ctx context.Context, opt ReadOptions) (*State, error) {
 // Reset ends all watches, so that the next Read requests everything again.
 func (w *Watcher) Reset() { w.client.reset() }
 
-// ping checks that the API server answers. An open watch does not prove that: it is equally silent when nothing
-// changes, and when the network drops all packets.
+// ping checks that the API server answers. The watches take longer to notice an outage, and cannot say what is wrong.
 func (w *Watcher) ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -31,6 +32,10 @@ type watchedAPI struct {
 	mu        sync.Mutex // guards the fields below
 	nodeLists int
 	nodeWatch *watch.RaceFreeFakeWatcher
+	// nodeVersion is the resource version at which nodeWatch has started.
+	nodeVersion string
+	// timeout ends nodeWatch when the client has asked for that.
+	timeout *time.Timer
 }
 
 func (a *watchedAPI) Get(ctx context.Context, key client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
@@ -49,13 +54,17 @@ func (a *watchedAPI) List(ctx context.Context, list client.ObjectList, opts ...c
 	return a.WithWatch.List(ctx, list, opts...)
 }
 
-func (a *watchedAPI) Watch(ctx context.Context, list client.ObjectList, _ ...client.ListOption) (watch.Interface, error) {
+func (a *watchedAPI) Watch(ctx context.Context, list client.ObjectList, opts ...client.ListOption) (watch.Interface, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w := watch.NewRaceFreeFake()
 	context.AfterFunc(ctx, w.Stop)
+	options := new(client.ListOptions).ApplyOptions(opts).AsListOptions()
+	timeout := time.AfterFunc(time.Duration(ptr.Deref(options.TimeoutSeconds, 3600))*time.Second, w.Stop)
 	if _, ok := list.(*corev1.NodeList); ok {
 		a.nodeWatch = w
+		a.nodeVersion = options.ResourceVersion
+		a.timeout = timeout
 	}
 	return w, a.watchError
 }
@@ -110,6 +119,9 @@ func TestWatcherFollowsEvents(t *testing.T) {
 		if w.wantNodes("old") != first {
 			w.Error("an unchanged cluster gives a new State")
 		}
+		if w.api.nodeVersion != "2" {
+			w.Errorf("the watch has resumed at version %q, not at the bookmark", w.api.nodeVersion)
+		}
 		w.api.nodeWatch.Add(namedNode("new", "3"))
 		w.wantNodes("new", "old")
 		w.api.nodeWatch.Delete(namedNode("old", "4"))
@@ -129,6 +141,10 @@ func TestWatcherNeverReturnsOldObjects(t *testing.T) {
 	}{
 		"the watch ends":  {interrupt: func(w watcherTest) { w.api.nodeWatch.Stop() }},
 		"the watch fails": {interrupt: func(w watcherTest) { w.api.nodeWatch.Error(&metav1.Status{}) }},
+		"the watch stalls": {interrupt: func(w watcherTest) {
+			w.api.timeout.Stop()
+			time.Sleep(9 * time.Second) // the page counts as live for 10 s
+		}},
 		"the user may not watch": {
 			watchError: apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no")),
 			interrupt:  func(watcherTest) {},

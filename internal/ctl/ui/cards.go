@@ -25,6 +25,7 @@ type card struct {
 
 // subject is one finding on a card.
 type subject struct {
+	row
 	Name string `json:"name"`
 	// Service is the same as Name if that names a Service, and otherwise empty.
 	Service string       `json:"service,omitempty"`
@@ -72,7 +73,7 @@ func newCard(id string, findings []*finding, params url.Values) card {
 }
 
 func (f *finding) subject() subject {
-	s := subject{Name: f.Name, Text: f.Text}
+	s := subject{row: row{Key: keyWithIP(f.Name, f.Address)}, Name: f.Name, Text: f.Text}
 	if status.OfServices(f.Finding) {
 		s.Service = f.Name
 	}

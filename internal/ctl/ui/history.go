@@ -21,7 +21,7 @@ const (
 // history is what has happened since heraldctl started. It is immutable.
 type history struct {
 	events []event // the newest first
-	// known has the parts that have been reachable. A new Service is not among them, so its start is no event.
+	// known has the parts that have been announced. A new Service is not among them, so its start is no event.
 	known map[model.Part]lastState
 }
 
@@ -31,7 +31,7 @@ type event struct {
 }
 
 type lastState struct {
-	reachable bool
+	announced bool
 	// owner is the last node that was the only L2 owner. During a move, two nodes may report the part, or none.
 	owner string
 }
@@ -42,25 +42,25 @@ func (h history) next(services []*service, at time.Time) history {
 	var lost, back, moved []string
 	for _, s := range services {
 		before, known := h.known[s.part.ID]
-		now := lastState{reachable: s.Problem == "", owner: before.owner}
+		now := lastState{announced: s.Problem == "", owner: before.owner}
 		if len(s.Owners) == 1 {
 			now.owner = s.Owners[0]
 		}
-		if known || now.reachable {
+		if known || now.announced {
 			next.known[s.part.ID] = now
 		}
 		switch {
-		case before.reachable && !now.reachable:
+		case before.announced && !now.announced:
 			lost = append(lost, s.label()+" became unreachable")
-		case known && !before.reachable && now.reachable:
-			back = append(back, s.label()+" is reachable again")
+		case known && !before.announced && now.announced:
+			back = append(back, s.label()+" is announced again")
 		}
 		if before.owner != "" && before.owner != now.owner {
 			moved = append(moved, fmt.Sprintf("%s moved from %s to %s", s.label(), before.owner, now.owner))
 		}
 	}
 	next.record(at, lost, "became unreachable")
-	next.record(at, back, "are reachable again")
+	next.record(at, back, "are announced again")
 	next.record(at, moved, "moved to other nodes")
 	return next
 }

@@ -17,6 +17,7 @@ import (
 
 // node is a row in the list of nodes.
 type node struct {
+	row
 	Name string `json:"name"`
 	// Load says how many VIPs the node announces, and why if it is left out.
 	Load    string `json:"load"`
@@ -24,6 +25,7 @@ type node struct {
 	Drained bool   `json:"drained,omitempty"`
 
 	sortKey string
+	ips     []netip.Addr
 }
 
 // listNodes returns the rows of all nodes: the faulty ones first, then the drained ones, and otherwise by name.
@@ -43,11 +45,13 @@ func listNodes(v *ctl.View, services []*service, findings []*finding) []*node {
 		n := &v.Snapshot.Nodes[i]
 		name := string(n.Name)
 		rows[i] = &node{
+			row:     row{Key: name},
 			Name:    name,
 			Load:    describeLoad(v, n, vips[name]),
 			Problem: nodeProblem(v, n.Name, lostRouters[name]),
 			Drained: n.Drained,
 			sortKey: digits.ReplaceAllStringFunc(name, padded),
+			ips:     slices.Concat(n.Addresses, n.ExternalAddresses),
 		}
 	}
 	slices.SortFunc(rows, func(a, b *node) int {
@@ -92,7 +96,8 @@ func describeLoad(v *ctl.View, n *model.Node, vips int) string {
 	if n.Drained {
 		text = "drained, " + text
 	}
-	if rules := v.SpeakerState(string(n.Name)).Rules; rules != nil && rules.Connections > 0 && !v.Dead[n.Name] {
+	rules := v.SpeakerState(string(n.Name)).Rules
+	if rules != nil && rules.Connections > 0 && v.WhyStale(n.Name) == "" {
 		text += ", " + count(int(rules.Connections), "handed-off connection")
 	}
 	return text
@@ -107,10 +112,13 @@ func nodeProblem(v *ctl.View, name model.NodeName, lostRouters []string) string 
 	if why := v.WhyStale(name); why != "" && (v.Dead[name] || !v.LacksSpeaker(name)) {
 		return why
 	}
+	if v.OnlyKubeletLost(name) {
+		return "its kubelet is not responding"
+	}
 	if len(lostRouters) > 0 {
 		return "no BGP session with " + render.Enumerate(lostRouters, 3)
 	}
 	return ""
 }
 
-func (n *node) matches(q *search) bool { return q.matches(n.Name) }
+func (n *node) matches(q *search) bool { return q.matches(n.Name) || q.matchesIP(n.ips) }

@@ -4,6 +4,7 @@ package ui
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -25,6 +26,8 @@ type overview struct {
 	pools    []*pool
 	history  history
 	notes    []string
+	// reservations names the IPReservation that holds each reserved IP.
+	reservations map[netip.Addr]string
 }
 
 // headline sums up the cluster in one sentence.
@@ -48,12 +51,23 @@ func newOverview(v *ctl.View, previous *overview, at time.Time) (*overview, erro
 	o.findings = listFindings(&health, o.services)
 	o.nodes = listNodes(v, o.services, o.findings)
 	o.pools = listPools(v)
+	o.reservations = reservationsByIP(ips)
 	o.headline = o.summarize()
 	o.history = previous.history.next(o.services, at)
 	if health.ControlPlane != nil {
 		o.notes = append(slices.Clip(o.notes), "Control plane: "+health.ControlPlane.Text)
 	}
 	return o, nil
+}
+
+func reservationsByIP(ips []addresses.Address) map[netip.Addr]string {
+	reservations := map[netip.Addr]string{}
+	for i := range ips {
+		if a := &ips[i]; a.Reservation != "" {
+			reservations[a.Address] = a.Reservation
+		}
+	}
+	return reservations
 }
 
 // summarize counts the unreachable Services or, if there are none, the other problems.
@@ -83,7 +97,7 @@ func (o *overview) summarize() headline {
 func describeBroken(broken, total int, partly bool) string {
 	state := "unreachable"
 	if partly {
-		state = "not fully reachable"
+		state = "partly unreachable"
 	}
 	if total == 1 {
 		return "The Service is " + state
@@ -91,8 +105,10 @@ func describeBroken(broken, total int, partly bool) string {
 	return fmt.Sprintf("%s of %s %s %s", number(broken), count(total, "Service"), isOrAre(broken), state)
 }
 
+// describeWorking returns the headline if no Service has a known problem. Herald observes announcements, and cannot
+// tell whether clients get through.
 func describeWorking(total int, noSpeakers bool) string {
-	state := "reachable"
+	state := "announced"
 	if noSpeakers {
 		state = "assigned an IP"
 	}

@@ -14,6 +14,7 @@ import (
 
 // pool is a row in the list of pools. A dual-stack pool has one for each family.
 type pool struct {
+	row
 	Name  string `json:"name"`
 	Usage string `json:"usage"`
 	// Fill is the share of the IPs that are in use or reserved, from 0 to 1.
@@ -29,7 +30,8 @@ func listPools(v *ctl.View) []*pool {
 	add := func(name string, family model.Family, ips ipam.Count) {
 		if ips.Total > 0 {
 			fill := float64(ips.Assigned+ips.Reserved) / float64(ips.Total)
-			rows = append(rows, &pool{Name: name, Usage: describeUsage(family, ips), Fill: fill})
+			key := name + " " + family.String()
+			rows = append(rows, &pool{row: row{Key: key}, Name: name, Usage: describeUsage(family, ips), Fill: fill})
 		}
 	}
 	for _, p := range v.IPAM.Pools {

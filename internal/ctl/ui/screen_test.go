@@ -68,6 +68,8 @@ func TestSearch(t *testing.T) {
 		{" WEB11 ", "shop/web11", 1, 10},
 		{"eb11", "shop/web11", 11, 0},
 		{"FD00:0:0::A", "shop/six", 1, 0},
+		{"10.0.0.1:443", "shop/web1", 1, 31},
+		{"[fd00::a]:80", "shop/six", 1, 0},
 		{"node2", "shop/web2", 2, 20},
 		{"lan", "shop/web1", 121, 0},
 		{"nothing", "", 0, 0},
@@ -94,12 +96,54 @@ func TestPages(t *testing.T) {
 	c := l2Cluster(3, 27)
 	c.service("web20", "10.0.0.20")
 	delete(c.lists["serviceL2Statuses"], "web20")
-	for _, number := range []string{"", "1", "-1", "x"} {
-		first := c.screen(t, "page.services="+number).Services.Items[:2]
+	for _, offset := range []string{"", "0", "-1", "x"} {
+		first := c.screen(t, "from.services="+offset).Services.Items[:2]
 		wantRows(t, first, serviceText, "shop/web20 NoEndpoints", "shop/web1")
 	}
-	for _, number := range []string{"2", "99"} {
-		wantRows(t, c.screen(t, "page.services="+number).Services.Items, serviceText, "shop/web26", "shop/web27")
+	for _, offset := range []string{"25", "99"} {
+		wantRows(t, c.screen(t, "from.services="+offset).Services.Items, serviceText, "shop/web26", "shop/web27")
+	}
+}
+
+// A row keeps its position on the page while faulty rows move ahead of it, and back.
+func TestPageFollowsRow(t *testing.T) {
+	t.Parallel()
+	c := l2Cluster(3, 60)
+	wantAt := func(query string, offset, position int, name string) {
+		t.Helper()
+		p := c.screen(t, query).Services
+		if p.Offset != offset || p.Items[position].Name != name {
+			t.Errorf("%s: row %d from offset %d is %s, want %s from %d",
+				query, position, p.Offset, p.Items[position].Name, name, offset)
+		}
+	}
+	wantAt("from.services=20&keep.services=12,shop/web13", 0, 12, "shop/web13")
+	for i := 41; i <= 60; i++ {
+		delete(c.lists["serviceL2Statuses"], fmt.Sprint("web", i))
+	}
+	wantAt("keep.services=12,shop/web13", 20, 12, "shop/web13")
+	wantAt("from.services=25&keep.services=16,shop/web42", 0, 1, "shop/web42")
+	wantAt("from.services=25&keep.services=3,shop/deleted", 25, 0, "shop/web6")
+	wantAt("keep.services=999,shop/web13", 8, 24, "shop/web13")
+	wantAt("", 0, 0, "shop/web41")
+}
+
+// After a Service is deleted, a search for it must not pass off a similar one as the result.
+func TestSearchWithoutExactMatch(t *testing.T) {
+	t.Parallel()
+	c := l2Cluster(3, 10)
+	for _, inexact := range []bool{false, true} {
+		for _, text := range []string{"shop/web1", "10.0.0.1"} {
+			s := c.screen(t, "search="+text)
+			if s.Services.Total != 1 || s.Inexact != inexact || (len(s.Diagrams) == 0) != inexact {
+				t.Errorf("%s: got %d Services and %d diagrams, inexact: %t",
+					text, s.Services.Total, len(s.Diagrams), s.Inexact)
+			}
+		}
+		delete(c.lists["services"], "web1")
+	}
+	if c.screen(t, "search=web1*").Inexact || c.screen(t, "search=nothing").Inexact {
+		t.Error("a search that asks for partial matches, or has none, is marked as inexact")
 	}
 }
 
@@ -116,7 +160,7 @@ func TestCardPages(t *testing.T) {
 	if fix := cards[0].Fix; !strings.Contains(fix, "heraldctl bgp explain shop/web1 ") {
 		t.Errorf("the fix does not name the Service: %s", fix)
 	}
-	second := c.screen(t, "page."+cards[1].Subjects.ID+"=2")
+	second := c.screen(t, "from."+cards[1].Subjects.ID+"=12")
 	wantRows(t, second.Cards, cardText, "Service: shop/web1", "BGP session: node9 to tor")
 }
 
@@ -166,13 +210,13 @@ func TestPodsOnDeadNode(t *testing.T) {
 		{"the only Pod", "{unreachable: [node3]}", []string{"node3"}, "The Service is unreachable"},
 		{
 			"another Pod lives", "{unreachable: [node3]}", []string{"node2", "node3"},
-			"The Service is reachable, but there is 1 problem",
+			"The Service is announced, but there is 1 problem",
 		},
 		{
 			"only the speaker is down", "{unreachable: [node3], proxyingFor: [node3]}", []string{"node3"},
-			"The Service is reachable, but there is 1 problem",
+			"The Service is announced, but there is 1 problem",
 		},
-		{"the node lives", "{}", []string{"node3"}, "The Service is reachable"},
+		{"the node lives", "{}", []string{"node3"}, "The Service is announced"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -230,7 +274,7 @@ func TestHistory(t *testing.T) {
 	delete(c.lists["serviceL2Statuses"], "web1")
 	step("shop/web1 (10.0.0.1) became unreachable")
 	c.owner("web1", "node3")
-	step("shop/web1 (10.0.0.1) moved from node2 to node3", "shop/web1 (10.0.0.1) is reachable again")
+	step("shop/web1 (10.0.0.1) moved from node2 to node3", "shop/web1 (10.0.0.1) is announced again")
 
 	for _, name := range []string{"web1", "web2", "web3", "web5"} {
 		c.owner(name, "node1")

@@ -52,13 +52,17 @@ type results struct {
 	pools    []*pool
 	// similar counts the Services that are left out because they match only in part.
 	similar int
+	// inexact and reservation are as in screen.
+	inexact     bool
+	reservation string
 }
 
 // find returns the rows that match the text exactly or, if there are none, those that contain it. So 10.0.0.1 does not
 // drown among 10.0.0.10 to 10.0.0.199. A trailing * asks for all rows that contain the text.
 func (o *overview) find(text string) results {
 	text, wantsPartial := strings.CutSuffix(strings.TrimSpace(text), "*")
-	if ip, err := netip.ParseAddr(text); err == nil {
+	ip := parseIP(text)
+	if ip.IsValid() {
 		text = ip.String() // IPv6 has many spellings
 	}
 	partial := o.results(newSearch(text, false))
@@ -66,11 +70,26 @@ func (o *overview) find(text string) results {
 		return partial
 	}
 	exact := o.results(newSearch(text, true))
-	if len(exact.findings)+len(exact.services)+len(exact.nodes)+len(exact.pools) == 0 {
+	exact.reservation = o.reservations[ip]
+	if exact.isEmpty() {
+		partial.inexact = !partial.isEmpty()
 		return partial
 	}
 	exact.similar = len(partial.services) - len(exact.services)
 	return exact
+}
+
+// parseIP parses an IP with or without a port, as in a client's error message. It returns the zero Addr for other text.
+func parseIP(text string) netip.Addr {
+	if withPort, err := netip.ParseAddrPort(text); err == nil {
+		return withPort.Addr()
+	}
+	ip, _ := netip.ParseAddr(text)
+	return ip
+}
+
+func (r *results) isEmpty() bool {
+	return len(r.findings)+len(r.services)+len(r.nodes)+len(r.pools) == 0 && r.reservation == ""
 }
 
 func (o *overview) results(q *search) results {

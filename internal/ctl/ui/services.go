@@ -19,6 +19,7 @@ import (
 // service is a row in the table of Services. It describes a part (see ctl.Part), so a Service whose IPs are announced
 // separately has a row for each.
 type service struct {
+	row
 	// Name is NAMESPACE/NAME.
 	Name string       `json:"name"`
 	IPs  []netip.Addr `json:"ips,omitempty"`
@@ -29,7 +30,7 @@ type service struct {
 	// Pods counts the serving endpoints, and PodPlaces says where they are: "2 Pods", "on node1 and node2".
 	Pods      string `json:"pods"`
 	PodPlaces string `json:"podPlaces,omitempty"`
-	// Problem is empty if the IPs are reachable. Otherwise it is the reason's code, or a few words.
+	// Problem is empty if the IPs are announced. Otherwise it is the reason's code, or a few words.
 	Problem string `json:"problem,omitempty"`
 
 	part ctl.Part
@@ -58,6 +59,7 @@ func listServices(v *ctl.View, ips []addresses.Address) []*service {
 	for i := range v.Snapshot.Services {
 		for _, part := range v.Parts(v.Snapshot.Services[i].Key) {
 			s := &service{Name: part.Key.String(), part: part}
+			s.Key = keyWithIP(s.Name, part.ID.IP)
 			s.addIPs(v, ipsOf[part.ID], sets)
 			s.addPods()
 			s.Problem = s.diagnose(v)

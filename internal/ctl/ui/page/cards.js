@@ -10,7 +10,7 @@ import * as route from "./route.js";
 export function card({ kind, reason, warning, fix, subjects }) {
   const byText = Map.groupBy(subjects.items, (subject) => subject.text);
   const title = subjects.total > 1 ? format.count(subjects.total, kind.replace(/s$/, "")) : kind;
-  return el("section", { class: classes({ card: true, warning }), "data-key": subjects.id },
+  return el("section", { class: classes({ card: true, warning }), "data-key": subjects.id, "data-list": subjects.id },
     el("div", { class: "heading" },
       el("h2", {}, `${warning ? "Warning" : "Problem"}: ${title}`),
       reason && el("span", { class: "tag" }, reason),
@@ -27,8 +27,8 @@ function cause(text, subjects) {
     el("p", {}, format.sentence(text)));
 }
 
-function chip({ name, service, ips = [] }) {
+function chip({ key, name, service, ips = [] }) {
   const href = service ? route.toService(service) : route.toSearch(name);
-  return el("li", { "data-key": name },
+  return el("li", { "data-key": key },
     el("a", { class: "chip", href }, el("b", {}, name), ips.map((ip) => el("code", {}, ` ${ip}`))));
 }

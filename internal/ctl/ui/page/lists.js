@@ -28,14 +28,14 @@ export function eventList(events) {
 }
 
 function panel(title, page, content) {
-  return el("section", { class: "panel", id: page?.id ?? "events", "data-key": title },
+  return el("section", { class: "panel", id: page?.id ?? "events", "data-key": title, "data-list": page?.id },
     el("div", { class: "heading" }, el("h2", {}, title), page && pager(page, title)),
     content);
 }
 
-function serviceRow({ name, ips = [], owners = [], bgp, pods, podPlaces = "", problem }) {
+function serviceRow({ key, name, ips = [], owners = [], bgp, pods, podPlaces = "", problem }) {
   const announcement = (protocol, text) => text && el("div", {}, el("span", { class: "tag" }, protocol), ` ${text}`);
-  return el("tr", { class: classes({ faulty: problem }), "data-key": name },
+  return el("tr", { class: classes({ faulty: problem }), "data-key": key },
     el("th", { scope: "row" }, el("a", { href: route.toService(name) }, name)),
     el("td", {}, ips.length > 0 ? ips.map((ip) => el("code", {}, ip)) : "no IP"),
     el("td", {},
@@ -45,15 +45,15 @@ function serviceRow({ name, ips = [], owners = [], bgp, pods, podPlaces = "", pr
     el("td", { class: "pods" }, `${pods} ${podPlaces}`));
 }
 
-function nodeRow({ name, load, problem, drained }) {
-  return el("li", { class: classes({ faulty: problem, drained }), "data-key": name },
+function nodeRow({ key, name, load, problem, drained }) {
+  return el("li", { class: classes({ faulty: problem, drained }), "data-key": key },
     el("a", { href: route.toSearch(name) }, name),
     el("span", {}, load),
     problem && el("div", { class: "problem" }, problem));
 }
 
-function poolRow({ name, usage, fill }) {
-  return el("li", { "data-key": name },
+function poolRow({ key, name, usage, fill }) {
+  return el("li", { "data-key": key },
     el("a", { href: route.toSearch(name) }, name),
     el("span", {}, usage),
     el("meter", { value: fill, high: 0.9, "aria-label": `Use of pool ${name}` }));

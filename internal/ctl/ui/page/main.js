@@ -9,6 +9,7 @@ import { showDetails, onDetailsClosed } from "./details.js";
 import { drawLines } from "./diagram.js";
 import { showHeader } from "./header.js";
 import { Poller } from "./poller.js";
+import { pagesOf } from "./position.js";
 import * as route from "./route.js";
 import { showScreen } from "./screen.js";
 
@@ -16,6 +17,7 @@ const searchField = document.getElementById("search");
 const poller = new Poller({ onScreen: showAll, onFreshness: showFreshness });
 
 function showAll() {
+  route.recordOffsets(pagesOf(poller.screen));
   showScreen(poller.screen);
   showDetails(route.get("service"), poller.screen);
   drawLines();
@@ -32,12 +34,12 @@ function followRoute() {
   }
   showDetails(route.get("service"), poller.screen);
   drawLines();
-  poller.follow(route.params());
+  poller.follow();
 }
 
 function leaveService(name) {
   if (route.get("service") === name) {
-    location.replace(route.toService(""));
+    location.assign(route.toService("")); // replacing the entry would leave two equal ones in the history
   }
 }
 

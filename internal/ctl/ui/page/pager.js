@@ -7,7 +7,7 @@ import * as format from "./format.js";
 import * as route from "./route.js";
 
 // pager returns undefined if the whole list fits on one page. things names its items for screen readers.
-export function pager({ id, items, number, offset, total }, things) {
+export function pager({ id, items, offset, length, total }, things) {
   if (items.length === total) {
     return undefined;
   }
@@ -15,7 +15,7 @@ export function pager({ id, items, number, offset, total }, things) {
   // At either end, the link stays and leads nowhere, so that it keeps the keyboard focus.
   const step = (symbol, label, by, possible) =>
     el("a", {
-      href: route.toPage(id, possible ? number + by : number),
+      href: route.toPage(id, possible ? Math.max(0, offset + by * length) : offset),
       "aria-label": `${label} ${things}`,
       "aria-disabled": !possible,
     }, symbol);

@@ -2,6 +2,9 @@
 
 // Polls heraldctl for updates, and notices when it stops answering.
 
+import { keepParams } from "./position.js";
+import * as route from "./route.js";
+
 const pollInterval = 500; // all times are in ms
 // After this long without an answer, the page is stale. It is no shorter than maxAge in freshness.go, so a heraldctl
 // that resumes does not call its old data live.
@@ -36,19 +39,22 @@ export class Poller {
     return { state, time: this.#reported?.time, reason };
   }
 
-  // follow polls for the screen with these parameters, until it is called again.
-  async follow(params) {
+  // follow polls for the screen that the URL asks for, until it is called again.
+  async follow() {
     this.#stop.abort();
     this.#stop = new AbortController();
     const stopped = this.#stop.signal;
+    let version; // of the screen, once it matches the URL
     while (!stopped.aborted) {
-      const { update, failure } = await fetchUpdate(params, stopped);
+      const fragment = location.hash;
+      const params = version ? [...route.params(), ["have", version], ...keepParams(this.screen)] : route.params();
+      const { update, failure } = await fetchUpdate(new URLSearchParams(params), stopped);
       if (stopped.aborted) {
         return;
       }
       this.#failure = failure;
-      if (update) {
-        params.set("have", update.version);
+      if (update && location.hash === fragment) { // otherwise a hashchange event is about to arrive
+        version = update.version;
         this.#accept(update);
       }
       this.#listeners.onFreshness();

@@ -21,9 +21,18 @@ export function toService(name) {
   return link(params(), "service", name);
 }
 
-// toPage returns the link to a page of a list.
-export function toPage(listID, number) {
-  return link(params(), `page.${listID}`, number);
+// toPage returns the link to the page of a list that starts at an offset.
+export function toPage(listID, offset) {
+  return link(params(), `from.${listID}`, offset);
+}
+
+// recordOffsets stores the offsets of these pages in the URL, without navigating.
+export function recordOffsets(pages) {
+  for (const { id, offset } of pages) {
+    if (offset !== Number(get(`from.${id}`))) {
+      history.replaceState(null, "", toPage(id, offset));
+    }
+  }
 }
 
 function link(base, name, value) {

@@ -29,16 +29,27 @@ export function showScreen(screen) {
 }
 
 // searchSummary says what a search has found, and what it leaves out.
-function searchSummary({ cards, services, nodes, pools, similar, otherProblems }) {
+function searchSummary(screen) {
+  const { similar, otherProblems } = screen;
   const text = route.get("search").trim();
   if (!text) {
     return undefined;
   }
-  const foundNothing = cards.length + services.total + nodes.total + pools.total === 0;
-  const found = foundNothing ? "Nothing found" : `${format.count(services.total, "Service")} found`;
   const others = format.count(otherProblems, "other problem");
   return el("p", { class: "summary", role: "status", "data-key": "summary" },
-    el("span", {}, `${found} for “${text}”.`),
+    el("span", {}, describeResults(screen, text)),
     similar > 0 && el("a", { href: route.toSearch(`${text}*`) }, `Show ${format.number(similar)} similar`),
     el("a", { href: route.toSearch("") }, otherProblems > 0 ? `Show all, with ${others}` : "Show all"));
+}
+
+function describeResults({ cards, services, nodes, pools, inexact, reservation }, text) {
+  if (inexact) {
+    return `No exact match for “${text}”. Showing partial matches.`;
+  }
+  const counts = Object.entries({ Service: services.total, node: nodes.total, pool: pools.total })
+    .filter(([, total]) => total > 0)
+    .map(([thing, total]) => format.count(total, thing));
+  const nothingListed = cards.length > 0 || reservation ? "No Service" : "Nothing";
+  const found = `${counts.join(" and ") || nothingListed} found for “${text}”.`;
+  return reservation ? `${found} IPReservation ${reservation} holds this IP.` : found;
 }
