@@ -36,7 +36,8 @@ speaker: {netAdmin: true, startupProbe: {enabled: true, initialDelaySeconds: 0}}
 	secondValues = `
 ipAddressPools: [{name: office, spec: {addresses: [192.0.2.0/28]}}]
 bgpPeers: [{name: tor, spec: {myASN: 4200000000, peerASN: 64601, peerAddress: 192.168.2.200}}]
-bfdProfiles: []`
+bfdProfiles: []
+speaker: {netAdmin: false}`
 
 	// splitValues moves the IP of the Service from the pool of firstValues to a new one.
 	splitValues = `
@@ -171,7 +172,7 @@ func (r *release) stallsOnInvalidObjects(t *testing.T) {
 	t.Helper()
 	const unmanaged = "IPAddressPool manual already exists"
 	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", heraldNamespace,
-		valuesFlag(t, unmanagedValues))
+		"--set=speaker.netAdmin=false", valuesFlag(t, unmanagedValues))
 	r.must(t, matches(fmt.Sprint(err), unmanaged))
 
 	r.stalls(t, unmanagedValues, "not ready.*"+unmanaged)

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -112,13 +113,15 @@ func (v Values) Deletes(list string, object metav1.Object, pools []*v1beta1.IPAd
 	if !slices.Contains(valuesFor(list), value) || v.Defines(list, object.GetName()) {
 		return false
 	}
+	// The two differ for a lookalike, which may have come from either (see CreatedFor).
+	removed := v.isSet(value) && v.isSet(object.GetLabels()[api.LabelChartValue])
 	if pool, ok := object.(*v1beta1.IPAddressPool); ok {
-		return v.isSet(value) || (v.covers(pool) && v.advertises())
+		return removed || (v.covers(pool) && v.advertises())
 	}
 	if value != list && v.hasPoolMoved(value, object.GetName(), pools) {
 		return v.isSet(list) // the shorthand's advertisement has followed its pool into the lists
 	}
-	return v.isSet(value)
+	return removed
 }
 
 // hasPoolMoved reports whether ipAddressPools has taken over from a shorthand, whose pool has this name.

@@ -116,6 +116,7 @@ l2Advertisements: [{name: public, spec: {ipAddressPools: [public]}}]`
 	for after, want := range map[string]string{
 		lists:                     "",
 		lists + "\naddresses: []": "pool/default l2/default",
+		"addresses: []":           "", // f4be7e6c gave the same labels to list entries with these names
 		lists + "\ndhcp: []":      "pool/dhcp l2/dhcp",
 		"{ipAddressPools: [], l2Advertisements: []}": "pool/public l2/public",
 	} {
