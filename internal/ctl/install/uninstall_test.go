@@ -21,8 +21,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// TestCleanUp: Herald's conditions and Lease are removed. The IP, its pool, other conditions and Services of other
-// classes are kept.
+// TestCleanUp: Herald's conditions and Lease are removed. The IP, its pool, its last owner, other conditions and
+// Services of other classes are kept.
 func TestCleanUp(t *testing.T) {
 	t.Parallel()
 	service := func(name string, class *string) *corev1.Service {
@@ -66,15 +66,23 @@ func TestCleanUp(t *testing.T) {
 	if err := c.List(t.Context(), &services); err != nil {
 		t.Fatal(err)
 	}
-	got := map[string]int{}
+	got := map[string][]string{}
 	for _, svc := range services.Items {
-		got[svc.Name] = len(svc.Status.Conditions)
+		for _, c := range svc.Status.Conditions {
+			got[svc.Name] = append(got[svc.Name], c.Type+" "+c.Reason)
+		}
 		if len(svc.Status.LoadBalancer.Ingress) != 1 || svc.Annotations[api.AnnotationAllocatedFromPool] != "pool" {
 			t.Errorf("%s has lost its address or its pool: %+v", svc.Name, svc)
 		}
 	}
-	if diff := cmp.Diff(map[string]int{"web": 1, "api": 1, "other": 5}, got); diff != "" {
-		t.Errorf("conditions (-want +got):\n%s", diff)
+	want := []string{"example.com/Other ", "l2.heraldlb.io/node1 LastNode"}
+	for _, name := range []string{"web", "api"} {
+		if diff := cmp.Diff(want, got[name]); diff != "" {
+			t.Errorf("conditions of %s (-want +got):\n%s", name, diff)
+		}
+	}
+	if len(got["other"]) != 5 {
+		t.Errorf("the Service of another class has conditions %q, want all 5", got["other"])
 	}
 }
 
