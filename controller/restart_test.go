@@ -62,7 +62,8 @@ func TestGracefulRestart(t *testing.T) {
 	t.Parallel()
 	negotiated := &metav1.Duration{Duration: restartTime}
 	s := newRoutedStage(t, negotiated)
-	for range 2 { // the second restart gets the full time again
+	for _, cordoned := range []bool{false, true} { // the second restart gets the full time again
+		s.objs.Nodes[0].Spec.Unschedulable = cordoned
 		s.deleteSpeaker()
 		s.want("the Pod is deleted", s.after(0))
 		s.a.observations = nil
@@ -118,8 +119,8 @@ func TestNoGracefulRestart(t *testing.T) {
 			s.after(0)
 			s.objs.Nodes[0].Status.Conditions[0].Status = corev1.ConditionUnknown
 		}, noSpeaker},
-		{"the node is cordoned", negotiated, func(s *announceFixture) {
-			s.objs.Nodes[0].Spec.Unschedulable = true
+		{"the node is out of service", negotiated, func(s *announceFixture) {
+			s.objs.Nodes[0].Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeOutOfService}}
 			s.deleteSpeaker()
 		}, noSpeaker},
 		{"the node is shutting down", negotiated, func(s *announceFixture) {

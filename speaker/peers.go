@@ -53,7 +53,7 @@ func peerStartTimes(pods []*corev1.Pod, self model.NodeName) map[model.NodeName]
 	return started
 }
 
-// isLeaving reports whether a speaker that stops now is unlikely to come back: its node is deleted, is cordoned, shuts
+// isLeaving reports whether a speaker that stops now is unlikely to come back: its node is being removed, shuts
 // down, or no longer matches the nodeSelector of the speaker's Pod.
 func isLeaving(objs snapshot.Objects, self model.NodeName) bool {
 	i := slices.IndexFunc(objs.Nodes, func(n *corev1.Node) bool { return n.Name == string(self) })
@@ -67,7 +67,7 @@ func isLeaving(objs snapshot.Objects, self model.NodeName) bool {
 		}
 		return !labels.SelectorFromSet(p.Spec.NodeSelector).Matches(labels.Set(node.Labels))
 	})
-	return snapshot.NodeLeaving(node) || deselected
+	return snapshot.NoSpeakerFollows(node) || deselected
 }
 
 // gossipPort returns the port for messages between speakers, or fallback if the Pod has none.

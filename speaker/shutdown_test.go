@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -35,6 +37,8 @@ func TestSIGTERM(t *testing.T) {
 		defer w.api.mu.Unlock()
 		w.api.forbidden = []string{"daemonsets", "pods"}
 	}
+	cordoned := corev1.NodeSpec{Unschedulable: true}
+	scalingDown := tainted(scaleDownTaint)
 	tests := []struct {
 		name           string
 		before         func(w *world, owner model.NodeName)
@@ -84,9 +88,15 @@ func TestSIGTERM(t *testing.T) {
 			defer w.api.mu.Unlock()
 			w.api.drop(podOf(owner))
 		}},
-		{name: "rollout on a cordoned node", wantSwitchover: true, before: func(w *world, owner model.NodeName) {
-			w.api.edit("nodes//"+string(owner), func(node fakeObject) { node["spec"] = fakeObject{"unschedulable": true} })
-			time.Sleep(time.Second)
+		{name: "rollout on a cordoned node", before: func(w *world, owner model.NodeName) {
+			w.setNodeSpec(cordoned, owner)
+			deletePod(w, owner)
+		}},
+		{name: "reboot of a cordoned node", wantSwitchover: true, before: func(w *world, owner model.NodeName) {
+			w.setNodeSpec(cordoned, owner)
+		}},
+		{name: "eviction while all nodes scale down", wantSwitchover: true, before: func(w *world, owner model.NodeName) {
+			w.setNodeSpec(scalingDown, w.names...)
 			deletePod(w, owner)
 		}},
 	}

@@ -73,7 +73,7 @@ func TestIsLeaving(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*corev1.Node){
 		"":                   func(*corev1.Node) {},
-		"cordoned":           func(n *corev1.Node) { n.Spec.Unschedulable = true },
+		"out of service":     func(n *corev1.Node) { n.Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeOutOfService}} },
 		"shutting down":      func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionFalse },
 		"deleted":            func(n *corev1.Node) { n.Name = "other" },
 		"no longer selected": func(n *corev1.Node) { n.Labels = nil },

@@ -368,6 +368,8 @@ speaker:
   tolerateMaster: true
   # -- Ignore the `node.kubernetes.io/exclude-from-external-load-balancers` label. Null: false.
   ignoreExcludeLB: null
+  # -- Move VIPs and BGP traffic away from cordoned nodes. Enable it for tools that cordon a node before a reboot.
+  drainOnCordon: false
   # -- Secret with the memberlist key (`secretkey`). Created if missing.
   secretName: ""
   memberlist:

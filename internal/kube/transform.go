@@ -158,10 +158,16 @@ func stripNode(n *corev1.Node) {
 	if len(annotations) > 0 {
 		n.Annotations = annotations
 	}
-	n.Spec = corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs, Unschedulable: n.Spec.Unschedulable}
+	var taints []corev1.Taint
+	for _, t := range n.Spec.Taints {
+		if snapshot.IsRelevantTaint(t.Key) {
+			taints = append(taints, corev1.Taint{Key: t.Key, Effect: t.Effect})
+		}
+	}
+	n.Spec = corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs, Unschedulable: n.Spec.Unschedulable, Taints: taints}
 	var conditions []corev1.NodeCondition
 	for _, c := range n.Status.Conditions {
-		if c.Type == corev1.NodeReady || c.Type == corev1.NodeNetworkUnavailable {
+		if snapshot.IsRelevantNodeCondition(c.Type) {
 			// Drop the timestamps, which change with every heartbeat.
 			conditions = append(conditions, corev1.NodeCondition{Type: c.Type, Status: c.Status})
 		}

@@ -49,6 +49,8 @@ func New(version string) *cobra.Command {
 		"this Pod's name, for owner references [METALLB_POD_NAME]")
 	f.BoolVar(&o.IgnoreExcludeLB, "ignore-exclude-lb", false,
 		"ignore the node.kubernetes.io/exclude-from-external-load-balancers label")
+	f.BoolVar(&o.DrainOnCordon, "drain-on-cordon", false,
+		"move VIPs and BGP traffic away from cordoned nodes, as from other nodes that are leaving")
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
 	f.StringVar(&o.SavedPlan, "saved-plan", "",
 		"file in which to save state, so that the speaker can restart without the API server (default: none)")

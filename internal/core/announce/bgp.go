@@ -25,6 +25,8 @@ type Announcement struct {
 	HealthPort uint16
 	// Missing is not 0 if the node cannot serve some of the Services that share the IP. Routers should prefer others.
 	Missing Missing `json:",omitempty"`
+	// Ranked means that Missing may differ between the nodes that advertise the IP.
+	Ranked bool `json:",omitempty"`
 }
 
 // planBGP fills in r.BGP and r.TerminatingBGP. Unlike with ARP, any number of nodes may announce a VIP, so no node
@@ -95,6 +97,7 @@ func (r *Result) appendAnnouncements(
 				Endpoints:     endpoints,
 				HealthPort:    svc.HealthPort,
 				Missing:       r.missingAt(ip, node),
+				Ranked:        r.isRanked(ip),
 			})
 		}
 	}
@@ -120,6 +123,7 @@ func (r *Result) addTerminating(svc *model.Service, ads []int) {
 				Endpoints:     svc.Endpoints[i].Terminating,
 				HealthPort:    svc.HealthPort,
 				Missing:       r.missingAt(ip, r.Self) &^ MissingOldest, // its terminating Pods still serve
+				Ranked:        r.isRanked(ip),
 			})
 		}
 	}

@@ -58,7 +58,7 @@ func TestPlan(t *testing.T) {
 
 // parse reads a cluster. Each line is a kind, a name and key=value words:
 //
-//	node n1 zone=a                             labels; also: excluded drained unavailable ip=IP external=IP
+//	node n1 zone=a                             labels; also: excluded drained leaving unavailable ip=IP external=IP
 //	pool p 192.0.2.0-192.0.2.9,2001:db8::-2001:db8::9   also: frozen
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
 //	service ns/name 192.0.2.1,2001:db8::1 app=web
@@ -102,6 +102,8 @@ func parseNode(name string, words []string) model.Node {
 			n.ExternalAddresses = append(n.ExternalAddresses, netip.MustParseAddr(v))
 		case "drained":
 			n.Drained = true
+		case "leaving":
+			n.Departure = model.DepartureScaleDown
 		case "unavailable":
 			n.NetworkUnavailable = true
 		default:

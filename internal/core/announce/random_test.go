@@ -213,6 +213,9 @@ func referenceCandidate(s *model.Snapshot, node *model.Node, group []*model.Serv
 		return ""
 	}
 	score := 0
+	if node.Departure == "" && slices.ContainsFunc(s.Nodes, func(n model.Node) bool { return n.Departure != "" }) {
+		score = 1 << 15
+	}
 	all := false
 	var interfaces []string
 	for i, ad := range ads {
@@ -251,6 +254,9 @@ func randomCluster(rng *rand.Rand) *model.Snapshot {
 			Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"k": randomLabel(rng)},
 			Excluded: chance(16), Drained: chance(16), NetworkUnavailable: chance(8),
 		})
+		if chance(8) {
+			s.Nodes[i].Departure = model.DepartureDrained
+		}
 	}
 	for i, name := range []string{"p0", "p1"} {
 		ranges := fmt.Sprintf("192.0.2.%d-192.0.2.%d,2001:db8::%[1]d-2001:db8::%[2]d", 8*i, 8*i+7)

@@ -18,7 +18,7 @@ import (
 const (
 	// maxPlacement is how many Services can determine the nodes of one IP. Each has a bit in a Missing.
 	maxPlacement = 8
-	// sharerWeight separates the two parts of a Candidate's Score. It exceeds any realistic sum of preferences.
+	// sharerWeight is the unit of the highest part of a Candidate's Score. It exceeds the sum of the other parts.
 	sharerWeight = 1 << 16
 )
 
@@ -177,7 +177,7 @@ func (r *Result) keepForTerminating(g *Group, svc *model.Service) {
 }
 
 // Preference returns the part of the Score that comes from preferredNodeSelectors.
-func (c Candidate) Preference() int { return c.Score % sharerWeight }
+func (c Candidate) Preference() int { return c.Score % stayingWeight }
 
 // ServesMoreThan reports whether c is preferred to another candidate because of the Services that share their VIP.
 func (c Candidate) ServesMoreThan(other Candidate) bool {
@@ -292,6 +292,12 @@ func (r *Result) missingAt(ip netip.Addr, node model.NodeName) Missing {
 		return shared.placement.missingOn(node)
 	}
 	return 0
+}
+
+// isRanked returns Announcement.Ranked for an IP.
+func (r *Result) isRanked(ip netip.Addr) bool {
+	shared := r.shared[ip]
+	return shared != nil && shared.placement.isRanked()
 }
 
 // LastResortVIPs returns the shared VIPs for which Self lacks the Pods of the oldest Service, but may have others.

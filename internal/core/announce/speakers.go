@@ -142,8 +142,8 @@ type Reports struct {
 	Sessions map[model.NodeName]Sessions
 	// NodesUp is the set of nodes that Kubernetes is in contact with, including those without a speaker.
 	NodesUp map[model.NodeName]bool
-	// NodesInService is the set of nodes that are Ready, and neither cordoned nor being deleted. On any other node, a
-	// speaker that stops withdraws its routes despite graceful restart.
+	// NodesInService is the set of nodes that are Ready, and are not being removed. On any other node, a speaker that
+	// stops withdraws its routes despite graceful restart.
 	NodesInService map[model.NodeName]bool
 
 	// stopped has the speakers that Forget has removed. Only their subnets still matter.

@@ -403,6 +403,35 @@ func TestPlanRandom(t *testing.T) {
 	}
 }
 
+func leave(s *model.Snapshot) { s.Node(self).Departure = model.DepartureScaleDown }
+
+// A leaving node asks routers to prefer any other. It withdraws nothing, because its route may be the only one.
+func TestLeavingNode(t *testing.T) {
+	t.Parallel()
+	s := cluster()
+	s.Peers[0].DualStack = true
+	s.Services[0].Assigned = append(s.Services[0].Assigned, addr("2001:db8:ff::1"))
+	s.BGPAdvertisements[0].AggregationLengthV6 = 120
+	in := bgp.Inputs{
+		Secret:       noSecret,
+		ControlPlane: bgp.ControlPlane{Addresses: []netip.Addr{addr("192.0.2.9")}, Routers: []netip.Addr{s.Peers[0].Address}},
+	}
+	check := func(when string, want ...string) {
+		t.Helper()
+		got := lines(bgp.Plan(&s, self, announce.Plan(&s, self).BGP, in))
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s: routes (-want +got):\n%s", when, diff)
+		}
+	}
+	const controlPlane = "tor 192.0.2.9/32 pref=0"
+
+	s.Nodes[1].Departure = model.DepartureScaleDown
+	check("another node is leaving", controlPlane, "tor 198.51.100.1/32 pref=100", "tor 2001:db8:ff::/120 pref=100")
+	leave(&s)
+	check("this node is leaving", controlPlane,
+		"tor 198.51.100.1/32 pref=0 prepend=10 med=0 65535:0", "tor 2001:db8:ff::/120 pref=0 prepend=10 med=0 65535:0")
+}
+
 // Routers must prefer the nodes that serve more of the Services on a shared IP, the older ones first.
 func TestSharedIPDepreferences(t *testing.T) {
 	t.Parallel()
@@ -414,14 +443,16 @@ func TestSharedIPDepreferences(t *testing.T) {
 		want   string
 	}{
 		{"all are here", []model.NodeName{"n1", "n1"}, func(*model.Snapshot) {}, host},
-		{"the newest is missing", []model.NodeName{"n1", "n2"}, func(*model.Snapshot) {}, host + " prepend=1 med=1"},
-		{"an older one is missing", []model.NodeName{"n2", "n1"}, func(*model.Snapshot) {}, host + " prepend=2 med=2"},
+		{"the newest is missing", []model.NodeName{"n1", "n2"}, func(*model.Snapshot) {}, host + " prepend=1 med=2"},
+		{"an older one is missing", []model.NodeName{"n2", "n1"}, func(*model.Snapshot) {}, host + " prepend=2 med=4"},
 		{
 			"the oldest is missing",
 			[]model.NodeName{"n1"},
 			func(s *model.Snapshot) { s.Services[0].Endpoints[0].Node = "n2" },
-			host + " prepend=8 med=128",
+			host + " prepend=8 med=256",
 		},
+		{"all are on a leaving node", []model.NodeName{"n1", "n1"}, leave, host + " prepend=0 med=1"},
+		{"one is missing on a leaving node", []model.NodeName{"n1", "n2"}, leave, host + " prepend=1 med=3"},
 		{"no consent", []model.NodeName{"n2"}, func(s *model.Snapshot) { s.Services[0].DifferentPods = false }, host},
 		{
 			"the bounds",
@@ -458,6 +489,7 @@ func TestKeptRouteKeepsItsRank(t *testing.T) {
 	t.Parallel()
 	s := cluster()
 	kept := announce.Plan(&s, self).BGP[0]
+	kept.Ranked = true
 	lastResort := kept
 	lastResort.Missing = announce.MissingOldest
 	desired := bgp.Plan(&s, self, []announce.Announcement{lastResort, kept}, bgp.Inputs{Secret: noSecret})

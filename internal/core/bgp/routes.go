@@ -17,6 +17,10 @@ import (
 // community. Only proportions matter, and routers show it as a round number.
 const bytesPerEndpoint = 125_000
 
+// leavingPrepend is added to the AS path on a leaving node. It outweighs the detour to another rack, and the usual
+// prepends of a standby site.
+const leavingPrepend = 10
+
 // advertisement returns the BGPAdvertisement that an announcement comes from.
 func (p *Planner) advertisement(a announce.Announcement) *model.BGPAdvertisement {
 	return &p.snapshot.BGPAdvertisements[a.Advertisement]
@@ -58,13 +62,23 @@ func (p *Planner) route(s *Session, prefix netip.Prefix) *Route {
 	if len(sources) == 0 && !slices.Contains(p.controlPlanePrefixes(s), prefix) {
 		return nil
 	}
+	leaving := p.node.Departure != "" && len(sources) > 0 // the control-plane VIP is not drained
+	// One IP must not steer the others of an aggregate.
+	ranked := prefix.IsSingleIP() && slices.ContainsFunc(sources, isRanked)
+	drains := leaving && !ranked
 	shuttingDown := slices.Contains(p.in.ShuttingDown, s.Peer)
-	route := &Route{Prefix: prefix, Attributes: p.attributes(sources, shuttingDown)}
-	if prefix.IsSingleIP() && len(sources) > 0 { // one IP must not steer the others of an aggregate
-		route.depreference(slices.MinFunc(sources, compareMissing).Missing)
+
+	route := &Route{Prefix: prefix, Attributes: p.attributes(sources, shuttingDown || drains)}
+	if drains {
+		route.Prepend += leavingPrepend // for routers that ignore the community
+	}
+	if ranked {
+		route.depreference(slices.MinFunc(sources, compareMissing).Missing, leaving)
 	}
 	return route
 }
+
+func isRanked(a announce.Announcement) bool { return a.Ranked }
 
 // sources returns the announcements that a session advertises with a prefix.
 func (p *Planner) sources(s *Session, prefix netip.Prefix) (sources []announce.Announcement) {
@@ -87,9 +101,15 @@ func compareMissing(a, b announce.Announcement) int { return cmp.Compare(a.Missi
 // depreference makes routers prefer the nodes that serve more of the Services on a shared IP. The MED gives the exact
 // order, but is compared only within one AS (RFC 4271, section 9.1.2.2). The AS path works between them too, and is
 // longer the older the first missing Service is.
-func (a *Attributes) depreference(missing announce.Missing) {
+//
+// That a node is leaving only breaks a tie. Otherwise, the traffic could move to a node without a Service's Pods.
+func (a *Attributes) depreference(missing announce.Missing, leaving bool) {
+	rank := 2 * uint32(missing)
+	if leaving {
+		rank++
+	}
 	a.Prepend += uint8(bits.Len8(uint8(missing)))
-	a.MED += min(uint32(missing), math.MaxUint32-a.MED)
+	a.MED += min(rank, math.MaxUint32-a.MED)
 }
 
 // controlPlanePrefixes returns the host routes to the control-plane VIPs that a session gets.
@@ -106,8 +126,9 @@ func (p *Planner) controlPlanePrefixes(s *Session) []netip.Prefix {
 	return prefixes
 }
 
-// attributes merges the path attributes of all announcements for one prefix.
-func (p *Planner) attributes(sources []announce.Announcement, shuttingDown bool) Attributes {
+// attributes merges the path attributes of all announcements for one prefix. With gracefulShutdown, they ask the
+// router to prefer any other route (RFC 8326).
+func (p *Planner) attributes(sources []announce.Announcement, gracefulShutdown bool) Attributes {
 	var out Attributes
 	merged := map[int]bool{} // by index of the advertisement
 	endpoints := map[netip.Addr]int{}
@@ -127,7 +148,7 @@ func (p *Planner) attributes(sources []announce.Announcement, shuttingDown bool)
 			endpoints[a.Address] = a.Endpoints
 		}
 	}
-	if shuttingDown {
+	if gracefulShutdown {
 		out.LocalPref = 0
 		out.Communities = append(out.Communities, GracefulShutdown)
 	}

@@ -85,6 +85,8 @@ type Node struct {
 	Excluded bool
 	// Drained means that the node is out of service for maintenance (annotation heraldlb.io/drain).
 	Drained bool `json:",omitempty"`
+	// Departure is set while Kubernetes says that the node is leaving.
+	Departure Departure `json:",omitempty"`
 	// Addresses are the node's InternalIPs, in the order of its status.
 	Addresses []netip.Addr
 	// ExternalAddresses are the node's ExternalIPs, in the order of its status.

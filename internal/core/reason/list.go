@@ -85,6 +85,7 @@ const (
 	NodeNotSelected        Code = "NodeNotSelected"
 	NodeExcluded           Code = "NodeExcluded"
 	NodeDrained            Code = "NodeDrained"
+	NodeLeaving            Code = "NodeLeaving"
 	NodeMisspelt           Code = "MisspeltOnNode"
 	NodeNetworkUnavailable Code = "NodeNetworkUnavailable"
 	NodeLacksIP            Code = "IPOfOtherNode"
@@ -478,6 +479,11 @@ func nodeReasons() []Info {
 			Code: NodeDrained, Subject: Node,
 			Meaning: "The node has the heraldlb.io/drain annotation.",
 			Fix:     "After maintenance, run heraldctl drain NODE --undo.",
+		},
+		{
+			Code: NodeLeaving, Subject: Node, Good: true,
+			Meaning: "Kubernetes reports that the node is leaving, so it gets only the traffic that no other node can take.",
+			Fix:     "After maintenance, remove the taint or condition, or uncordon the node.",
 		},
 		{
 			Code: NodeMisspelt, Subject: Node, Good: true,

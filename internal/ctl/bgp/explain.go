@@ -221,6 +221,9 @@ func explainSession(
 	}
 
 	why = reason.New(reason.Announcing, "sent %s", render.Enumerate(sendable, 4))
+	if node.Departure != "" {
+		why.Text += fmt.Sprintf(" as a last resort (the node is leaving: %s)", node.Departure.Describe())
+	}
 	routed := plan.Services.Get(svc.Key)
 	ofOtherPart := func(ip netip.Addr) bool { return !slices.Contains(svc.Assigned, ip) }
 	if uncarried := slices.DeleteFunc(slices.Clone(routed.Uncarried), ofOtherPart); len(uncarried) > 0 {

@@ -97,7 +97,8 @@ func (p *routePlanner) advertisements(s *plannedSession) []int {
 
 // class returns a key that sessions share only if they get the same routes for the common Services.
 func (p *routePlanner) class(s *plannedSession) string {
-	return fmt.Sprint(s.Key.V4, s.Key.V6, isInternal(&s.Session), p.advertisements(s))
+	leaving := p.view.Snapshot.DepartureOf(s.node) != ""
+	return fmt.Sprint(s.Key.V4, s.Key.V6, isInternal(&s.Session), leaving, p.advertisements(s))
 }
 
 // plan returns a plan whose only session is s, with the routes for the given Services.

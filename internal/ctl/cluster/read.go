@@ -247,6 +247,9 @@ func (r *reader) addPod(p *corev1.Pod) {
 	if args.Bool("ignore-exclude-lb", false) {
 		c.IgnoreExcludeLB = true
 	}
+	if args.Bool("drain-on-cordon", false) {
+		c.DrainOnCordon = true
+	}
 	if args.Bool("no-speakers", false) {
 		c.NoSpeakers = true
 	}

@@ -29,9 +29,10 @@ type State struct {
 
 	// Namespace is Herald's own.
 	Namespace string `json:"namespace"`
-	// LBClass, IgnoreExcludeLB and NoSpeakers are the flags that Herald's Pods run with.
+	// LBClass, IgnoreExcludeLB, DrainOnCordon and NoSpeakers are the flags that Herald's Pods run with.
 	LBClass         string `json:"lbClass,omitempty"`
 	IgnoreExcludeLB bool   `json:"ignoreExcludeLB,omitempty"`
+	DrainOnCordon   bool   `json:"drainOnCordon,omitempty"`
 	NoSpeakers      bool   `json:"noSpeakers,omitempty"`
 	// StrayPools are the pools, as namespace/name, in namespaces where no load balancer is installed.
 	StrayPools []string `json:"strayPools,omitempty"`
@@ -64,7 +65,12 @@ type State struct {
 
 // SnapshotOptions returns the flags with which Herald reads the cluster.
 func (c *State) SnapshotOptions() snapshot.Options {
-	return snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
+	return snapshot.Options{
+		Namespace:       c.Namespace,
+		LBClass:         c.LBClass,
+		IgnoreExcludeLB: c.IgnoreExcludeLB,
+		DrainOnCordon:   c.DrainOnCordon,
+	}
 }
 
 // RememberedService is a Service with the former IPs that the controller remembers for it until a deadline.

@@ -153,6 +153,9 @@ func (e *explanation) ownerLine(o ctl.Owner, group *announce.Group, objection re
 		why = ownerReason(o, reason.Reason{})
 		why.Text += " for its own IP, which cannot move"
 	}
+	if departure := e.view.Snapshot.DepartureOf(name); departure != "" {
+		why.Text += fmt.Sprintf("; it is leaving (%s), so it answers only until another node can", departure.Describe())
+	}
 	if proxy := e.view.Proxies[name]; proxy != "" {
 		why.Text += fmt.Sprintf("; its speaker is unreachable, so %s answers on its behalf (see heraldctl status)",
 			proxy)
@@ -188,6 +191,9 @@ func (e *explanation) candidateReason(g *announce.Group, name model.NodeName, ha
 		if why.Code == reason.NodeNoInterface || (!hasOwner && why.Code != reason.NodeNotElected) {
 			return why
 		}
+	}
+	if departure := e.view.Snapshot.DepartureOf(name); departure != "" {
+		return reason.New(reason.NodeLeaving, "is the last resort: %s", departure.Describe())
 	}
 	c, _ := g.Candidate(name)
 	var details []string

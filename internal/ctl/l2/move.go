@@ -121,6 +121,9 @@ func checkMoveTarget(v *ctl.View, id model.Part, g *announce.Group, from, to str
 		return fmt.Errorf("node %q is not eligible to answer for %s: %s: %s",
 			to, describePart(id), why.Code, render.TrimNodeName(why.Text, to))
 	}
+	if departure := v.Snapshot.DepartureOf(model.NodeName(to)); departure != "" {
+		return fmt.Errorf("node %q is leaving: %s", to, departure.Describe())
+	}
 	if v.Down(api.ComponentSpeaker, to) {
 		return fmt.Errorf("no speaker Pod is ready on node %q", to)
 	}

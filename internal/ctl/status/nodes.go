@@ -103,6 +103,16 @@ func (s *Status) checkDrainedNodes(v *ctl.View) {
 	}
 }
 
+// checkLeavingNodes warns about the nodes that Herald drains by itself, and names the signal.
+func (s *Status) checkLeavingNodes(v *ctl.View) {
+	for i := range v.Snapshot.Nodes {
+		if node := &v.Snapshot.Nodes[i]; node.Departure != "" && !node.Drained {
+			s.warning(named("Node", string(node.Name)), reason.NodeLeaving,
+				"%s, so it gets only the traffic that no other node can take", node.Departure.Describe())
+		}
+	}
+}
+
 // checkMisspeltNodes warns about the nodes that someone has tried in vain to drain or exclude.
 func (s *Status) checkMisspeltNodes(v *ctl.View) {
 	for _, node := range v.Cluster.Nodes {

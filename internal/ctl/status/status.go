@@ -175,6 +175,7 @@ func New(v *ctl.View) Status {
 	s.checkFirewalls(v)
 	s.checkKernels(v)
 	s.checkDrainedNodes(v)
+	s.checkLeavingNodes(v)
 	s.checkMisspeltNodes(v)
 	s.checkHandoffLimits(v)
 	s.checkFailover(v)

@@ -95,6 +95,8 @@ func describeLoad(v *ctl.View, n *model.Node, vips int) string {
 	text := count(vips, "VIP")
 	if n.Drained {
 		text = "drained, " + text
+	} else if n.Departure != "" {
+		text = "leaving, " + text
 	}
 	rules := v.SpeakerState(string(n.Name)).Rules
 	if rules != nil && rules.Connections > 0 && v.WhyStale(n.Name) == "" {

@@ -27,6 +27,8 @@ type Options struct {
 	// IgnoreExcludeLB lets nodes announce even if they have the node.kubernetes.io/exclude-from-external-load-balancers
 	// label.
 	IgnoreExcludeLB bool
+	// DrainOnCordon makes a cordon count as a model.Departure.
+	DrainOnCordon bool
 	// FollowController defers an edit of an L2Advertisement that selects other interfaces until the controller has
 	// accepted it. Speakers set it, because they cannot see the interfaces of other nodes.
 	FollowController bool

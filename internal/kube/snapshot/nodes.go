@@ -26,6 +26,7 @@ func (b *builder) nodes(objs []*corev1.Node) []model.Node {
 			Annotations:        obj.Annotations,
 			Excluded:           labelled && !b.opt.IgnoreExcludeLB,
 			Drained:            obj.Annotations[api.AnnotationDrain] == "true",
+			Departure:          departure(obj, b.opt),
 			NetworkUnavailable: hasCondition(obj, corev1.NodeNetworkUnavailable, corev1.ConditionTrue),
 			Addresses:          nodeIPs(obj, corev1.NodeInternalIP),
 			ExternalAddresses:  nodeIPs(obj, corev1.NodeExternalIP),

@@ -46,17 +46,9 @@ func nodesInService(nodes []*corev1.Node) map[model.NodeName]bool {
 	inService := make(map[model.NodeName]bool, len(nodes))
 	for _, n := range nodes {
 		ready := hasCondition(n, corev1.NodeReady, corev1.ConditionTrue)
-		inService[model.NodeName(n.Name)] = ready && !NodeLeaving(n)
+		inService[model.NodeName(n.Name)] = ready && !NoSpeakerFollows(n)
 	}
 	return inService
-}
-
-// NodeLeaving reports whether a node is cordoned, is being deleted, or is shutting down. A speaker that stops on such a
-// node withdraws its routes despite graceful restart.
-func NodeLeaving(n *corev1.Node) bool {
-	// During a graceful node shutdown, the kubelet sets Ready to False.
-	shuttingDown := hasCondition(n, corev1.NodeReady, corev1.ConditionFalse)
-	return n.Spec.Unschedulable || n.DeletionTimestamp != nil || shuttingDown
 }
 
 func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) map[model.NodeName]*announce.Speaker {

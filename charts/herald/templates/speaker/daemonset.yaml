@@ -82,6 +82,9 @@ spec:
             {{- if $s.ignoreExcludeLB }}
             - --ignore-exclude-lb
             {{- end }}
+            {{- if $s.drainOnCordon }}
+            - --drain-on-cordon
+            {{- end }}
             {{- with $s.failoverAfter }}
             {{- if not (regexMatch `^((2[5-9]\d|[3-9]\d\d|[1-9]\d{3})ms|(0\.(2[5-9]|[3-9])\d*|[1-9](\.\d+)?|10)s)$` .) }}
             {{- fail (printf "speaker.failoverAfter: %s is out of range; use a duration from 250ms to 10s, such as 500ms or 1.5s" .) }}
