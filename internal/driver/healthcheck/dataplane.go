@@ -32,10 +32,10 @@ const (
 	healthzURL = "http://127.0.0.1:10256/healthz"
 	// ciliumSysctls exists if Cilium's interface does. Checking it is cheaper than listing all interfaces.
 	ciliumSysctls = "/proc/sys/net/ipv4/conf/cilium_host"
-	// proxyModeURL tells the mode of kube-proxy.
-	proxyModeURL = "http://127.0.0.1:10249/proxyMode"
-	// metricsURL tells whether kube-proxy has written any rules.
-	metricsURL = "http://127.0.0.1:10249/metrics"
+	// kube-proxy serves its mode and its metrics on one loopback address. That is ::1 if its bindAddress is IPv6, as
+	// kubeadm configures it for an API server with an IPv6 address.
+	metricsServerV4 = "http://127.0.0.1:10249"
+	metricsServerV6 = "http://[::1]:10249"
 )
 
 const (
@@ -61,9 +61,13 @@ type DataPlane struct {
 	// Translated reports whether conntrack shows DNAT for a TCP connection. It may be set before Run.
 	Translated func(client, server netip.AddrPort) bool
 
-	livez, healthz, proxyMode, metrics, apiServer string
-	state                                         latest.Value[readiness.Node]
-	client                                        *http.Client
+	livez, healthz, apiServer string
+	// metricsServers are where kube-proxy may serve its metrics, and metricsServer is the one that has told its mode.
+	metricsServers []string
+	metricsServer  string
+
+	state  latest.Value[readiness.Node]
+	client *http.Client
 	// kubeProxyExists is set once a connection to kube-proxy has succeeded. A timeout proves nothing: on a busy node, a
 	// request may time out before it is refused.
 	kubeProxyExists atomic.Bool
@@ -73,13 +77,12 @@ type DataPlane struct {
 // only a node with Service rules can reach. It does nothing until Run.
 func NewDataPlane(apiServer string) *DataPlane {
 	return &DataPlane{
-		livez:     livezURL,
-		healthz:   healthzURL,
-		proxyMode: proxyModeURL,
-		metrics:   metricsURL,
-		apiServer: apiServer,
-		state:     latest.New[readiness.Node](),
-		client:    &http.Client{Timeout: dataPlaneInterval / 2, Transport: &http.Transport{}}, // no HTTP proxy
+		livez:          livezURL,
+		healthz:        healthzURL,
+		metricsServers: []string{metricsServerV4, metricsServerV6},
+		apiServer:      apiServer,
+		state:          latest.New[readiness.Node](),
+		client:         &http.Client{Timeout: dataPlaneInterval / 2, Transport: &http.Transport{}}, // no HTTP proxy
 	}
 }
 
@@ -134,7 +137,7 @@ func (d *DataPlane) Inspect(ctx context.Context) readiness.Node {
 func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.Node {
 	node.KubeProxy = d.askKubeProxy(ctx)
 	if node.KubeProxy == readiness.KubeProxyHealthy && node.ProxyMode == "" {
-		node.ProxyMode = d.askProxyMode(ctx)
+		node.ProxyMode = d.findProxyMode(ctx)
 	}
 	node.HasRules = node.HasRules || d.reachesClusterIP(ctx)
 	// The ClusterIP is also unreachable while the API server's host is down, so ask kube-proxy itself.
@@ -150,9 +153,20 @@ func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.No
 	return node
 }
 
+// findProxyMode returns the mode of kube-proxy, and sets d.metricsServer. It returns "" if no server tells a mode.
+func (d *DataPlane) findProxyMode(ctx context.Context) string {
+	for _, server := range d.metricsServers {
+		if mode := d.askProxyMode(ctx, server); mode != "" {
+			d.metricsServer = server
+			return mode
+		}
+	}
+	return ""
+}
+
 // askProxyMode returns the mode of kube-proxy, or "" if it gets none.
-func (d *DataPlane) askProxyMode(ctx context.Context) string {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.proxyMode, nil)
+func (d *DataPlane) askProxyMode(ctx context.Context, server string) string {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, server+"/proxyMode", nil)
 	if err != nil {
 		return ""
 	}

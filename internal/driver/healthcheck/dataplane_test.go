@@ -119,6 +119,21 @@ func TestUnrelatedProgramOnHealthPort(t *testing.T) {
 	}
 }
 
+// If kube-proxy serves its metrics on one loopback address, another program may have that port on the other one.
+func TestUnrelatedProgramOnMetricsPort(t *testing.T) {
+	t.Parallel()
+	proxy := kubeProxyPages("nftables", ipv4Synced).serve(t)
+	unrelated := pages{"/": respond(http.StatusOK, "hello")}.serve(t)
+	want := readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy, ProxyMode: "nftables"}
+	for _, servers := range [][]string{{unrelated.URL, proxy.URL}, {proxy.URL, unrelated.URL}} {
+		d := dataPlaneAt(proxy, unroutableURL)
+		d.metricsServers = servers
+		if got := firstState(t, d); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
 func TestObserveOrdinaryConnection(t *testing.T) {
 	t.Parallel()
 	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {

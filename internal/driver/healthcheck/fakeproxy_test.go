@@ -67,7 +67,6 @@ func dataPlaneAt(proxy *httptest.Server, apiServer string) *DataPlane {
 	d := NewDataPlane(apiServer)
 	d.livez = proxy.URL + "/livez"
 	d.healthz = proxy.URL + "/healthz"
-	d.proxyMode = proxy.URL + "/proxyMode"
-	d.metrics = proxy.URL + "/metrics"
+	d.metricsServers = []string{proxy.URL}
 	return d
 }

@@ -19,7 +19,7 @@ const lastSyncMetric = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
 // hasSynced reports whether kube-proxy has written its rules since it started. known is false if its metrics cannot be
 // read. Only they tell: the health endpoint returns 200 and a current lastUpdated from the start.
 func (d *DataPlane) hasSynced(ctx context.Context) (synced, known bool) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.metrics, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.metricsServer+"/metrics", nil)
 	if err != nil {
 		return false, false
 	}

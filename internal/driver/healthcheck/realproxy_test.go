@@ -102,6 +102,10 @@ func (c *proxiedCluster) runKubeProxy(t *testing.T, mode string) {
 	cmd := exec.CommandContext(t.Context(), kubeProxyProgram, "--kubeconfig="+kubeconfig, "--hostname-override=n",
 		"--proxy-mode="+mode, "--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0",
 		"--conntrack-tcp-timeout-close-wait=0", "--oom-score-adj=0")
+	if c.family == "IPv6" {
+		// kube-proxy derives these from the bindAddress that kubeadm writes into its configuration file.
+		cmd.Args = append(cmd.Args, "--metrics-bind-address=[::1]:10249", "--healthz-bind-address=[::]:10256")
+	}
 	var log strings.Builder
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
@@ -137,8 +141,7 @@ func TestRealKubeProxy(t *testing.T) {
 			c.runKubeProxy(t, tt.mode)
 			apiServerDown := NewDataPlane("https://" + netip.AddrPortFrom(c.deadClusterIP, 443).String())
 			metricsClosed := NewDataPlane("https://" + netip.AddrPortFrom(c.clusterIP, 443).String())
-			metricsClosed.proxyMode = refusingURL
-			metricsClosed.metrics = refusingURL
+			metricsClosed.metricsServers = []string{refusingURL}
 
 			awaitState(t, apiServerDown, readiness.Node{KubeProxy: readiness.KubeProxyHung, ProxyMode: tt.mode})
 			awaitState(t, metricsClosed, readiness.Node{KubeProxy: readiness.KubeProxyHealthy})
