@@ -204,10 +204,19 @@ func (c *fakeClient) RoundTrip(r *http.Request) (*http.Response, error) {
 		if r.URL.Query().Get("watch") != "" {
 			return c.watch(r, q), nil
 		}
+		if q.fieldName != "" && c.api.forbids(q.resource) {
+			return respond(r, http.StatusForbidden, failure(http.StatusForbidden, "Forbidden")), nil
+		}
 		return respond(r, http.StatusOK, c.api.list(q)), nil
 	}
 	code, answer := c.api.serve(r.Method, q, body, c.node)
 	return respond(r, code, answer), nil
+}
+
+func (a *fakeAPI) forbids(resource string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Contains(a.forbidden, resource)
 }
 
 // query is what a request is about.

@@ -87,7 +87,7 @@ func (s *speaker) isPodDeleted(ctx context.Context, from client.Reader) (bool, e
 	return pod.DeletionTimestamp != nil, err
 }
 
-// isUninstalled reports whether there is evidence that the speaker's DaemonSet has been deleted.
+// isUninstalled reports whether there is evidence that the speaker's DaemonSet or namespace has been deleted.
 func (s *speaker) isUninstalled(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -106,7 +106,18 @@ func (s *speaker) isUninstalled(ctx context.Context) bool {
 		// DaemonSet still allows reading the Pod.
 		return isDenied(s.apiReader.Get(ctx, s.podKey(), &pod))
 	}
-	return apierrors.IsNotFound(err) || set.DeletionTimestamp != nil
+	return apierrors.IsNotFound(err) || set.DeletionTimestamp != nil || s.isNamespaceDeleted(ctx)
+}
+
+// isNamespaceDeleted reports whether there is evidence that Herald's namespace is being deleted. Kubernetes then stops
+// the Pods first, and deletes the DaemonSet and the Role only after they have exited.
+func (s *speaker) isNamespaceDeleted(ctx context.Context) bool {
+	var list corev1.NamespaceList // a speaker may list namespaces, but not get them
+	err := s.apiReader.List(ctx, &list, client.MatchingFields{metav1.ObjectNameField: s.opts.Namespace})
+	if err != nil {
+		return isDenied(err) // kubectl delete -f removes the ClusterRole after the namespace, but before the Role
+	}
+	return len(list.Items) == 1 && list.Items[0].DeletionTimestamp != nil
 }
 
 func isDenied(err error) bool { return apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) }

@@ -18,9 +18,8 @@ import (
 func TestSIGTERM(t *testing.T) {
 	t.Parallel()
 	podOf := func(node model.NodeName) string { return "pods/" + worldNamespace + "/speaker-" + string(node) }
-	deletePod := func(w *world, node model.NodeName) {
-		w.api.edit(podOf(node), func(pod fakeObject) { metaOf(pod)["deletionTimestamp"] = "2026-01-02T03:04:05Z" })
-	}
+	markDeleted := func(obj fakeObject) { metaOf(obj)["deletionTimestamp"] = "2026-01-02T03:04:05Z" }
+	deletePod := func(w *world, node model.NodeName) { w.api.edit(podOf(node), markDeleted) }
 	const daemonSet = "daemonsets/" + worldNamespace + "/speaker"
 	// deletePodAfter returns a function that changes the API server, and then deletes the Pod.
 	deletePodAfter := func(change func(*fakeAPI)) func(*world, model.NodeName) {
@@ -64,11 +63,22 @@ func TestSIGTERM(t *testing.T) {
 		},
 		{name: "uninstall", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) { api.drop(daemonSet) })},
 		{name: "uninstall in the foreground", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) {
-			metaOf(api.objects[daemonSet])["deletionTimestamp"] = "2026-01-02T03:04:05Z"
+			markDeleted(api.objects[daemonSet])
 		})},
 		{name: "uninstall, with the Role gone", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) {
 			api.forbidden = []string{"daemonsets", "pods"}
 		})},
+		{name: "the namespace is deleted", wantWithdrawal: true, before: func(w *world, owner model.NodeName) {
+			w.api.edit("namespaces//"+worldNamespace, markDeleted)
+			deletePod(w, owner)
+		}},
+		{name: "uninstall, with the ClusterRole gone", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) {
+			api.forbidden = []string{"namespaces"}
+		})},
+		{name: "rollout while another namespace is deleted", before: func(w *world, owner model.NodeName) {
+			w.api.edit("namespaces//default", markDeleted)
+			deletePod(w, owner)
+		}},
 		{
 			name: "uninstall, with the Role gone and the cache behind the kubelet",
 			before: func(w *world, owner model.NodeName) {

@@ -162,7 +162,8 @@ func newWorld(t *testing.T, names ...model.NodeName) *world {
 			},
 		})
 	}
-	w.api.put("namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+	w.api.put("namespaces", &corev1.Namespace{Name: "default"})
+	w.api.put("namespaces", &corev1.Namespace{Name: worldNamespace})
 	w.api.put(
 		"ipaddresspools",
 		&v1beta1.IPAddressPool{
