@@ -71,12 +71,11 @@ func startCluster(t *testing.T, o lab.Options) *cluster {
 		err := c.send(t.Context(), edit{object: newPool(markerName)})
 		return err == nil, fmt.Sprint(err)
 	})
-	for _, fixture := range []object{
-		{kind: l2Kind, name: markerName, spec: fields{"ipAddressPools": []string{markerName}}},
-		newPod("single", "node1"),
-		newPod("replicated", "node2"),
-		newPod("replicated", "node3"),
-	} {
+	fixtures := []object{{kind: l2Kind, name: markerName, spec: fields{"ipAddressPools": []string{markerName}}}}
+	for _, node := range nodes {
+		fixtures = append(fixtures, newPod(appOnNode[node], node))
+	}
+	for _, fixture := range fixtures {
 		if err := c.send(t.Context(), edit{object: fixture}); err != nil {
 			t.Fatal(err)
 		}

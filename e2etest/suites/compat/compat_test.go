@@ -135,6 +135,7 @@ func (c *comparison) compare(ctx context.Context, h *history) (state, error) {
 	if err := group.Wait(); err != nil {
 		return state{}, err
 	}
+	want.addHostRoutes(h.objects)
 	if diff := cmp.Diff(want, got); diff != "" {
 		return state{}, fmt.Errorf("the labs differ (-MetalLB +Herald):\n%s", diff)
 	}

@@ -36,6 +36,8 @@ var (
 	nodes    = []string{"node1", "node2", "node3"}
 	pools    = []string{"pool1", "pool2", "pool3"}
 	services = []string{"service1", "service2", "service3", "service4"}
+	// appOnNode names the one Pod that each node runs.
+	appOnNode = map[string]string{"node1": "single", "node2": "replicated", "node3": "replicated"}
 	// routers are named after their session type. Each has a BGPPeer of the same name.
 	routers    = []string{"ebgp", "ibgp"}
 	routerASNs = map[string]int{"ebgp": 64600, "ibgp": clusterASN}

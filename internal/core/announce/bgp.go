@@ -27,6 +27,9 @@ type Announcement struct {
 	Missing Missing `json:",omitempty"`
 	// Ranked means that Missing may differ between the nodes that advertise the IP.
 	Ranked bool `json:",omitempty"`
+	// RivalBits is the length of the longest aggregate that draws traffic for the IP to a node that cannot serve it. It
+	// is 0 if there is none.
+	RivalBits int `json:",omitempty"`
 }
 
 // planBGP fills in r.BGP and r.TerminatingBGP. Unlike with ARP, any number of nodes may announce a VIP, so no node
@@ -98,6 +101,7 @@ func (r *Result) appendAnnouncements(
 				HealthPort:    svc.HealthPort,
 				Missing:       r.missingAt(ip, node),
 				Ranked:        r.isRanked(ip),
+				RivalBits:     r.rivalBits[ip],
 			})
 		}
 	}
@@ -124,6 +128,7 @@ func (r *Result) addTerminating(svc *model.Service, ads []int) {
 				HealthPort:    svc.HealthPort,
 				Missing:       r.missingAt(ip, r.Self) &^ MissingOldest, // its terminating Pods still serve
 				Ranked:        r.isRanked(ip),
+				RivalBits:     r.rivalBits[ip],
 			})
 		}
 	}

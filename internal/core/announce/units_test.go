@@ -104,11 +104,11 @@ func richConfig(rng *rand.Rand) *model.Snapshot {
 	s.Services = nil
 	s.Nodes[0].Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.3")}
 	s.Pools[0].AllowEgress = true
-	s.Peers = []model.Peer{{Name: "r", Address: netip.MustParseAddr("10.0.0.1")}}
+	s.Peers = []model.Peer{{Name: "r", Address: netip.MustParseAddr("10.0.0.1"), DualStack: rng.IntN(2) == 0}}
 	for i := range rng.IntN(3) {
 		s.BGPAdvertisements = append(s.BGPAdvertisements, model.BGPAdvertisement{
 			Name: fmt.Sprint("b", i), Scope: model.Scope{AllPools: true},
-			AggregationLength: 32 - 3*rng.IntN(2), AggregationLengthV6: 128,
+			AggregationLength: 32 - rng.IntN(4), AggregationLengthV6: 128 - 2*rng.IntN(2),
 		})
 	}
 	return s

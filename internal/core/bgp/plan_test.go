@@ -403,6 +403,83 @@ func TestPlanRandom(t *testing.T) {
 	}
 }
 
+// A Local Service gets a host route exactly while its aggregate also comes from a node that cannot serve it.
+func TestLocalServiceInAggregate(t *testing.T) {
+	t.Parallel()
+	const aggregate, host = "tor 198.51.100.0/28 pref=100", "tor 198.51.100.1/32 pref=100"
+	needed, notNeeded := []string{aggregate, host}, []string{aggregate}
+	on := func(nodes ...model.NodeName) (endpoints []model.NodeEndpoints) {
+		for _, node := range nodes {
+			endpoints = append(endpoints, model.NodeEndpoints{Node: node, Count: 1})
+		}
+		return endpoints
+	}
+	terminating := model.NodeEndpoints{Node: "n2", Terminating: 1}
+	localNeighbor := func(endpoints ...model.NodeEndpoints) func(*model.Snapshot) {
+		return func(s *model.Snapshot) {
+			s.Services[1].Local = true
+			s.Services[1].Endpoints = endpoints
+		}
+	}
+	addAdvertisement := func(s *model.Snapshot, length int, communities ...uint32) {
+		more := advertisement("more")
+		more.AggregationLength = length
+		more.Communities = communities
+		s.BGPAdvertisements = append(s.BGPAdvertisements, more)
+	}
+	for _, tt := range []struct {
+		name   string
+		change func(*model.Snapshot)
+		want   []string
+	}{
+		{"a Cluster neighbor", func(*model.Snapshot) {}, needed},
+		{"a Local neighbor on another node", localNeighbor(on("n2")...), needed},
+		{"a Local neighbor that terminates on another node", localNeighbor(append(on("n1"), terminating)...), needed},
+		{"IPv6", func(s *model.Snapshot) {
+			s.Peers[0].DualStack = true
+			s.BGPAdvertisements[0].AggregationLengthV6 = 124
+			s.Services[0].Assigned = []netip.Addr{addr("2001:db8:ff::1")}
+			s.Services[1].Assigned = []netip.Addr{addr("2001:db8:ff::2")}
+		}, []string{"tor 2001:db8:ff::/124 pref=100", "tor 2001:db8:ff::1/128 pref=100"}},
+
+		{"no neighbor", func(s *model.Snapshot) { s.Services = s.Services[:1] }, notNeeded},
+		{"no neighbor, and a Pod that terminates on another node", func(s *model.Snapshot) {
+			s.Services = s.Services[:1]
+			s.Services[0].Endpoints = append(on("n1"), terminating)
+		}, notNeeded},
+		{"a Local neighbor on the same node", localNeighbor(on("n1")...), notNeeded},
+		{"a neighbor without endpoints", func(s *model.Snapshot) { s.Services[1].Endpoints = nil }, notNeeded},
+		{"Pods on all nodes", func(s *model.Snapshot) { s.Services[0].Endpoints = on("n1", "n2") }, notNeeded},
+		{"not Local", func(s *model.Snapshot) { s.Services[0].Local = false }, notNeeded},
+		{"the other node is drained", func(s *model.Snapshot) { s.Nodes[1].Drained = true }, notNeeded},
+		{"the other node has no peer", func(s *model.Snapshot) { s.Peers[0].NodeSelectors = rack("a") }, notNeeded},
+		{
+			"the other node is not selected",
+			func(s *model.Snapshot) { s.BGPAdvertisements[0].NodeSelectors = rack("a") },
+			notNeeded,
+		},
+		{"a neighbor only in a wider aggregate", func(s *model.Snapshot) {
+			localNeighbor(on("n2")...)(s)
+			s.Services[1].Assigned = []netip.Addr{addr("198.51.100.200")}
+			addAdvertisement(s, 24)
+		}, []string{"tor 198.51.100.0/24 pref=100", aggregate}},
+		{"a host route from another advertisement keeps its attributes", func(s *model.Snapshot) {
+			localNeighbor(on("n2")...)(s)
+			s.BGPAdvertisements[0].Communities = []uint32{1}
+			addAdvertisement(s, 32, 2)
+		}, []string{aggregate + " 0:1", host + " 0:2"}},
+	} {
+		s := cluster()
+		s.BGPAdvertisements[0].AggregationLength = 28
+		s.Services[0].Local = true
+		s.Services = append(s.Services, service("b", "198.51.100.2"))
+		tt.change(&s)
+		if diff := cmp.Diff(tt.want, lines(plan(&s))); diff != "" {
+			t.Errorf("%s: routes (-want +got):\n%s", tt.name, diff)
+		}
+	}
+}
+
 func leave(s *model.Snapshot) { s.Node(self).Departure = model.DepartureScaleDown }
 
 // A leaving node asks routers to prefer any other. It withdraws nothing, because its route may be the only one.
@@ -569,7 +646,11 @@ func referenceRoutes(s *model.Snapshot) []string {
 		}
 		slices.SortFunc(all, netip.Prefix.Compare)
 		for _, prefix := range slices.Compact(all) {
-			if r, ok := referenceRoute(s, p.Name, prefix); ok {
+			r, ok := referenceRoute(s, p.Name, prefix, prefix.Bits())
+			if !ok && prefix.Bits() == 32 && referenceNeedsHostRoute(s, prefix.Addr()) {
+				r, ok = referenceRoute(s, p.Name, prefix, 28)
+			}
+			if ok {
 				session.Routes = session.Routes.With(prefix, &r)
 			}
 		}
@@ -578,7 +659,32 @@ func referenceRoutes(s *model.Snapshot) []string {
 	return lines(w)
 }
 
-func referenceRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, bool) {
+// referenceNeedsHostRoute reports whether an IP is tied to this node, while the other one advertises its aggregate.
+func referenceNeedsHostRoute(s *model.Snapshot, ip netip.Addr) bool {
+	other := &s.Nodes[1]
+	servedByOther := func(ip netip.Addr) bool {
+		served := false
+		for _, v := range s.Services {
+			if len(v.Endpoints) == 0 || !slices.Contains(v.Assigned, ip) {
+				continue
+			}
+			if v.Local {
+				return v.EndpointsOn(other.Name) > 0
+			}
+			served = true
+		}
+		return served
+	}
+	sentByOther := func(a model.BGPAdvertisement) bool {
+		gets := func(p model.Peer) bool { return p.Selects(other) && a.SelectsPeer(p.Name) }
+		return a.AggregationLength == 28 && a.SelectsNode(other.Labels) && slices.ContainsFunc(s.Peers, gets)
+	}
+	hasNeighbor := slices.ContainsFunc(s.Services, func(v model.Service) bool { return servedByOther(v.Assigned[0]) })
+	return !servedByOther(ip) && hasNeighbor && slices.ContainsFunc(s.BGPAdvertisements, sentByOther)
+}
+
+// referenceRoute returns the route for a prefix that the advertisements with one aggregation length cause.
+func referenceRoute(s *model.Snapshot, peer string, prefix netip.Prefix, length int) (bgp.Route, bool) {
 	found := false
 	communities := map[uint32]bool{}
 	weights := map[netip.Addr]int{}
@@ -588,7 +694,7 @@ func referenceRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Ro
 		if prefix.Addr().Is6() {
 			bits = a.AggregationLengthV6
 		}
-		if bits != prefix.Bits() || (len(a.Peers) > 0 && !slices.Contains(a.Peers, peer)) {
+		if bits != length || (len(a.Peers) > 0 && !slices.Contains(a.Peers, peer)) {
 			continue
 		}
 		for _, source := range referenceSources(s, a, prefix) {

@@ -42,16 +42,24 @@ func (k *Key) carries(ip netip.Addr) bool {
 // updateRoutes recomputes the routes of a session that some old or new announcements contribute to.
 func (p *Planner) updateRoutes(s *Session, changed []announce.Announcement) {
 	routes := map[netip.Prefix]*Route{}
-	for _, a := range changed {
-		prefix := p.advertisement(a).Aggregate(a.Address)
-		if _, done := routes[prefix]; done || !p.advertises(s, a) {
-			continue
+	update := func(prefix netip.Prefix) {
+		if _, done := routes[prefix]; done {
+			return
 		}
 		route := p.route(s, prefix)
 		if before := s.Routes.Get(prefix); before != nil && route != nil && before.Equal(route.Attributes) {
 			route = before
 		}
 		routes[prefix] = route
+	}
+	for _, a := range changed {
+		if !p.advertises(s, a) {
+			continue
+		}
+		update(p.advertisement(a).Aggregate(a.Address))
+		if a.RivalBits > 0 {
+			update(netip.PrefixFrom(a.Address, a.Address.BitLen()))
+		}
 	}
 	s.Routes = s.Routes.WithAll(routes)
 }
@@ -90,6 +98,29 @@ func (p *Planner) sources(s *Session, prefix netip.Prefix) (sources []announce.A
 			if p.advertises(s, a) && p.advertisement(a).Aggregate(ip) == prefix {
 				sources = append(sources, a)
 			}
+		}
+	}
+	if len(sources) == 0 && prefix.IsSingleIP() {
+		return p.outbid(s, prefix.Addr())
+	}
+	return sources
+}
+
+// outbid returns the announcements for an IP's most specific aggregate, if it needs a host route besides: a node that
+// cannot serve the IP advertises an aggregate that is at least as specific.
+func (p *Planner) outbid(s *Session, ip netip.Addr) (sources []announce.Announcement) {
+	longest := 0
+	for _, a := range p.vips.Get(ip).announcements() {
+		length := p.advertisement(a).Aggregate(ip).Bits()
+		if !p.advertises(s, a) || length < longest {
+			continue
+		}
+		if length > longest {
+			longest = length
+			sources = nil
+		}
+		if a.RivalBits >= length {
+			sources = append(sources, a)
 		}
 	}
 	return sources

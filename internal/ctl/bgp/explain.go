@@ -224,6 +224,9 @@ func explainSession(
 	if node.Departure != "" {
 		why.Text += fmt.Sprintf(" as a last resort (the node is leaving: %s)", node.Departure.Describe())
 	}
+	if addsHostRoute(v, svc.Service, node, desired) {
+		why.Text += "; the router must accept the host route, because nodes without a Pod also advertise the aggregate"
+	}
 	routed := plan.Services.Get(svc.Key)
 	ofOtherPart := func(ip netip.Addr) bool { return !slices.Contains(svc.Assigned, ip) }
 	if uncarried := slices.DeleteFunc(slices.Clone(routed.Uncarried), ofOtherPart); len(uncarried) > 0 {
@@ -236,6 +239,15 @@ func explainSession(
 		return why, unsentFamilyFix
 	}
 	return why, ""
+}
+
+// addsHostRoute reports whether a session gets a host route that a Local Service needs because it is in an aggregate.
+func addsHostRoute(v *ctl.View, svc *model.Service, node *model.Node, session *corebgp.Session) bool {
+	ads := v.Announce.BGPAdvertisementsOn(node.Name)
+	announcements := v.Announce.Announcements(node.Name, ads, []*model.Service{svc})
+	return slices.ContainsFunc(announcements, func(a announce.Announcement) bool {
+		return a.RivalBits > 0 && session.Routes.Get(netip.PrefixFrom(a.Address, a.Address.BitLen())) != nil
+	})
 }
 
 // whyHeldBack says why a node whose session is up does not advertise a Service yet.
