@@ -112,6 +112,16 @@ func cordon(t *trial) {
 	t.change("cp", "kubectl cordon "+t.owner(), "kubectl uncordon "+t.owner())
 }
 
+// taint: the owner gets taints that do not mean that it is leaving. The autoscaler sets the second one on a node that it
+// might remove later.
+func taint(t *trial) {
+	t.serve()
+	command := "kubectl taint node " + t.owner() + " "
+	for _, key := range []string{"example.com/gpu:NoSchedule", "DeletionCandidateOfClusterAutoscaler:PreferNoSchedule"} {
+		t.change("cp", command+key, command+key+"-")
+	}
+}
+
 // kubeletRestart: the owner's kubelet restarts.
 func kubeletRestart(t *trial) {
 	t.serve()
@@ -180,6 +190,12 @@ func speakerKill(t *trial) {
 // speakerRollout: all speakers are replaced, as in an upgrade.
 func speakerRollout(t *trial) {
 	t.serve()
+	t.restart(namespace, "daemonset", 3*time.Minute)
+}
+
+// cordonedRollout: all speakers are replaced while the owner is cordoned.
+func cordonedRollout(t *trial) {
+	cordon(t)
 	t.restart(namespace, "daemonset", 3*time.Minute)
 }
 
