@@ -43,9 +43,10 @@ func (r *Result) findRivals() {
 	r.rivalBits = map[netip.Addr]int{}
 	cached := map[netip.Prefix]advertisers{}
 	for _, ip := range local {
+		widest := r.widestRoute(ip)
 		for i := range r.snapshot.BGPAdvertisements {
 			prefix := r.snapshot.BGPAdvertisements[i].Aggregate(ip)
-			if members[prefix] == nil {
+			if members[prefix] == nil || prefix.Bits() < widest { // a wider one loses to the IP's own routes
 				continue
 			}
 			if cached[prefix] == nil {
@@ -56,6 +57,15 @@ func (r *Result) findRivals() {
 			}
 		}
 	}
+}
+
+// widestRoute returns the length of the shortest prefix that is advertised for an IP.
+func (r *Result) widestRoute(ip netip.Addr) int {
+	length := ip.BitLen()
+	for _, ad := range r.bgpAdsFor(ip, nil) {
+		length = min(length, r.snapshot.BGPAdvertisements[ad].Aggregate(ip).Bits())
+	}
+	return length
 }
 
 // hasAggregates reports whether any BGPAdvertisement has an aggregation length.
@@ -135,23 +145,23 @@ func (r *Result) aggregatesOf(svc *model.Service) (prefixes []netip.Prefix) {
 	return prefixes
 }
 
-// aggregateNeighbors returns the IPs that are in an aggregate with one of the Services, if a Local Service is involved.
-// Only the routes of Self depend on rivals, so a plan without Self has no neighbors.
-func (u *Units) aggregateNeighbors(services []*model.Service) (neighbors []netip.Addr) {
+// aggregateNeighbors returns the IPs in the aggregates of some Services, for each aggregate that has a Local Service and
+// is new to the extent. Only the routes of Self depend on rivals, so a plan without Self has no neighbors.
+func (u *Units) aggregateNeighbors(e *extent, services []*model.Service) (neighbors []netip.Addr) {
 	if u.Self == "" || !u.base.hasAggregates() {
 		return nil
 	}
 	isLocal := func(svc *model.Service) bool { return svc.Local }
 	hasLocal := func(ip netip.Addr) bool { return slices.ContainsFunc(u.ServicesAt(ip), isLocal) }
-	anyLocal := slices.ContainsFunc(services, isLocal)
-	seen := map[netip.Prefix]bool{}
 	for _, svc := range services {
 		for _, prefix := range u.base.aggregatesOf(svc) {
-			if seen[prefix] {
+			included, seen := e.aggregates[prefix]
+			if included || (seen && !svc.Local) {
 				continue
 			}
-			seen[prefix] = true
-			if ips := u.ipsIn(prefix); anyLocal || slices.ContainsFunc(ips, hasLocal) {
+			ips := u.ipsIn(prefix)
+			e.aggregates[prefix] = svc.Local || slices.ContainsFunc(ips, hasLocal)
+			if e.aggregates[prefix] {
 				neighbors = append(neighbors, ips...)
 			}
 		}

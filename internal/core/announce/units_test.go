@@ -106,9 +106,13 @@ func richConfig(rng *rand.Rand) *model.Snapshot {
 	s.Pools[0].AllowEgress = true
 	s.Peers = []model.Peer{{Name: "r", Address: netip.MustParseAddr("10.0.0.1"), DualStack: rng.IntN(2) == 0}}
 	for i := range rng.IntN(3) {
+		scope := model.Scope{AllPools: true}
+		if rng.IntN(2) == 0 { // its aggregates may contain the IPs of the other pool
+			scope = model.Scope{Pools: []string{s.Pools[rng.IntN(2)].Name}}
+		}
 		s.BGPAdvertisements = append(s.BGPAdvertisements, model.BGPAdvertisement{
-			Name: fmt.Sprint("b", i), Scope: model.Scope{AllPools: true},
-			AggregationLength: 32 - rng.IntN(4), AggregationLengthV6: 128 - 2*rng.IntN(2),
+			Name: fmt.Sprint("b", i), Scope: scope,
+			AggregationLength: 32 - rng.IntN(5), AggregationLengthV6: 128 - 2*rng.IntN(3),
 		})
 	}
 	return s
@@ -237,4 +241,51 @@ func TestUnitsKeepWhatIsUnchanged(t *testing.T) {
 	if got := after.Differences((&announce.Units{Self: after.Self}).Update(config, after.Services)); got != nil {
 		t.Errorf("the full plan differs in %v", got)
 	}
+}
+
+// The IPv4 and IPv6 aggregates of dual-stack Services can overlap like bricks in a wall. A change must not spread
+// through those without a Local Service.
+func TestUnitsPlanOnlyAggregatesWithLocalService(t *testing.T) {
+	t.Parallel()
+	s := benchCluster(100, 10)
+	s.Pools[0] = parsePool("p", []string{"10.0.0.0-10.0.0.255,2001:db8::-2001:db8::ff"})
+	s.BGPAdvertisements = []model.BGPAdvertisement{
+		{Name: "all", Scope: model.Scope{AllPools: true}, AggregationLength: 28, AggregationLengthV6: 124},
+	}
+	for i := range s.Services {
+		s.Services[i].Local = i == 0
+		s.Services[i].Assigned = []netip.Addr{
+			netip.MustParseAddr(fmt.Sprintf("10.0.0.%d", i)),
+			netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", i+1)),
+		}
+	}
+	config, services := s.Split()
+	before := (&announce.Units{Self: config.Nodes[0].Name}).Update(config, services)
+	local := s.Services[0]
+	local.Endpoints = local.Endpoints[1:]
+	after := before.Update(config, services.With(local.Key, &local))
+
+	if n := len(slices.Collect(after.ByService.Since(before.ByService))); n != 16 {
+		t.Errorf("%d Services were planned, want the 16 in the aggregates of the Local one", n)
+	}
+}
+
+// The aggregate of another pool contains a Local IP that has a host route anyway. So neither depends on the other.
+func TestUnitsEqualFullPlanInForeignAggregate(t *testing.T) {
+	t.Parallel()
+	s := benchCluster(2, 10)
+	s.Pools = []model.Pool{parsePool("a", []string{"10.0.0.0-10.0.0.0"}), parsePool("b", []string{"10.0.0.1-10.0.0.1"})}
+	s.Peers = []model.Peer{{Name: "r", Address: netip.MustParseAddr("192.0.2.1")}}
+	s.BGPAdvertisements = []model.BGPAdvertisement{
+		{Name: "a", Scope: model.Scope{Pools: []string{"a"}}, AggregationLength: 32, AggregationLengthV6: 128},
+		{Name: "b", Scope: model.Scope{Pools: []string{"b"}}, AggregationLength: 24, AggregationLengthV6: 128},
+	}
+	config, services := s.Split()
+	units := (&announce.Units{Self: config.Nodes[0].Name}).Update(config, services)
+	local := s.Services[0]
+	local.Endpoints = local.Endpoints[:1]
+	services = services.With(local.Key, &local)
+
+	full := announce.Plan(config.WithServices(services), units.Self)
+	wantTables(t, units.Update(config, services), &full)
 }
