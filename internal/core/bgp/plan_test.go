@@ -483,6 +483,7 @@ func TestLocalServiceInAggregate(t *testing.T) {
 func leave(s *model.Snapshot) { s.Node(self).Departure = model.DepartureScaleDown }
 
 // A leaving node asks routers to prefer any other. It withdraws nothing, because its route may be the only one.
+// With iBGP and a localPref of 0, only the MED tells it from the others.
 func TestLeavingNode(t *testing.T) {
 	t.Parallel()
 	s := cluster()
@@ -506,7 +507,7 @@ func TestLeavingNode(t *testing.T) {
 	check("another node is leaving", controlPlane, "tor 198.51.100.1/32 pref=100", "tor 2001:db8:ff::/120 pref=100")
 	leave(&s)
 	check("this node is leaving", controlPlane,
-		"tor 198.51.100.1/32 pref=0 prepend=10 med=0 65535:0", "tor 2001:db8:ff::/120 pref=0 prepend=10 med=0 65535:0")
+		"tor 198.51.100.1/32 pref=0 prepend=10 med=1 65535:0", "tor 2001:db8:ff::/120 pref=0 prepend=10 med=1 65535:0")
 }
 
 // Routers must prefer the nodes that serve more of the Services on a shared IP, the older ones first.

@@ -80,9 +80,11 @@ func (p *Planner) route(s *Session, prefix netip.Prefix) *Route {
 	if drains {
 		route.Prepend += leavingPrepend // for routers that ignore the community
 	}
+	var missing announce.Missing
 	if ranked {
-		route.depreference(slices.MinFunc(sources, compareMissing).Missing, leaving)
+		missing = slices.MinFunc(sources, compareMissing).Missing
 	}
+	route.depreference(missing, leaving)
 	return route
 }
 
@@ -133,7 +135,8 @@ func compareMissing(a, b announce.Announcement) int { return cmp.Compare(a.Missi
 // order, but is compared only within one AS (RFC 4271, section 9.1.2.2). The AS path works between them too, and is
 // longer the older the first missing Service is.
 //
-// That a node is leaving only breaks a tie. Otherwise, the traffic could move to a node without a Service's Pods.
+// That a node is leaving only breaks a tie. Otherwise, the traffic could move to a node without a Service's Pods. Any
+// other route has such a tie with iBGP, if its local preference is 0 on all nodes.
 func (a *Attributes) depreference(missing announce.Missing, leaving bool) {
 	rank := 2 * uint32(missing)
 	if leaving {
