@@ -40,7 +40,8 @@ type fakeAPI struct {
 	down    atomic.Bool // it does not answer
 	// noServices: it answers no request for Services.
 	noServices atomic.Bool
-	// forbidden are the resources of which speakers may not access single objects.
+	// forbidden are the resources of which speakers may not access single objects. With "resource/name", they may
+	// not list that one.
 	forbidden []string
 	// wasCutOff is set by cutOff.
 	wasCutOff atomic.Bool
@@ -204,7 +205,7 @@ func (c *fakeClient) RoundTrip(r *http.Request) (*http.Response, error) {
 		if r.URL.Query().Get("watch") != "" {
 			return c.watch(r, q), nil
 		}
-		if q.fieldName != "" && c.api.forbids(q.resource) {
+		if q.fieldName != "" && c.api.forbids(q.resource, q.fieldName) {
 			return respond(r, http.StatusForbidden, failure(http.StatusForbidden, "Forbidden")), nil
 		}
 		return respond(r, http.StatusOK, c.api.list(q)), nil
@@ -213,10 +214,10 @@ func (c *fakeClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	return respond(r, code, answer), nil
 }
 
-func (a *fakeAPI) forbids(resource string) bool {
+func (a *fakeAPI) forbids(resource, name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Contains(a.forbidden, resource)
+	return slices.Contains(a.forbidden, resource) || slices.Contains(a.forbidden, resource+"/"+name)
 }
 
 // query is what a request is about.

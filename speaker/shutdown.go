@@ -112,12 +112,17 @@ func (s *speaker) isUninstalled(ctx context.Context) bool {
 // isNamespaceDeleted reports whether there is evidence that Herald's namespace is being deleted. Kubernetes then stops
 // the Pods first, and deletes the DaemonSet and the Role only after they have exited.
 func (s *speaker) isNamespaceDeleted(ctx context.Context) bool {
-	var list corev1.NamespaceList // a speaker may list namespaces, but not get them
-	err := s.apiReader.List(ctx, &list, client.MatchingFields{metav1.ObjectNameField: s.opts.Namespace})
-	if err != nil {
-		return isDenied(err) // kubectl delete -f removes the ClusterRole after the namespace, but before the Role
+	var list corev1.NamespaceList
+	read := func(name string) error { // a speaker may list namespaces, but not get them
+		return s.apiReader.List(ctx, &list, client.MatchingFields{metav1.ObjectNameField: name})
 	}
-	return len(list.Items) == 1 && list.Items[0].DeletionTimestamp != nil
+	err := read(s.opts.Namespace)
+	if isDenied(err) {
+		// kubectl delete -f removes the ClusterRole after the namespace, but before the Role. A ClusterRole that is
+		// merely narrower than the chart's still allows kube-system, which every speaker watches.
+		return isDenied(read(metav1.NamespaceSystem))
+	}
+	return err == nil && len(list.Items) == 1 && list.Items[0].DeletionTimestamp != nil
 }
 
 func isDenied(err error) bool { return apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) }

@@ -75,6 +75,9 @@ func TestSIGTERM(t *testing.T) {
 		{name: "uninstall, with the ClusterRole gone", wantWithdrawal: true, before: deletePodAfter(func(api *fakeAPI) {
 			api.forbidden = []string{"namespaces"}
 		})},
+		{name: "rollout, with access to no namespace but kube-system", before: deletePodAfter(func(api *fakeAPI) {
+			api.forbidden = []string{"namespaces/" + worldNamespace}
+		})},
 		{name: "rollout while another namespace is deleted", before: func(w *world, owner model.NodeName) {
 			w.api.edit("namespaces//default", markDeleted)
 			deletePod(w, owner)
