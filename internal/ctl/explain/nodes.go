@@ -152,8 +152,7 @@ func (e *explanation) ownerLine(o ctl.Owner, group *announce.Group, objection re
 	if group != nil && e.view.Announce.IsOwnIP(name, group.Key) {
 		why = ownerReason(o, reason.Reason{})
 		why.Text += " for its own IP, which cannot move"
-	}
-	if departure := e.view.Snapshot.DepartureOf(name); departure != "" {
+	} else if departure := e.view.Snapshot.DepartureOf(name); departure != "" {
 		why.Text += fmt.Sprintf("; it is leaving (%s), so it answers only until another node can", departure.Describe())
 	}
 	if proxy := e.view.Proxies[name]; proxy != "" {
