@@ -139,6 +139,10 @@ prometheus:
       enabled: true
       labels:
         severity: critical
+    bfdSessionDown:
+      enabled: true
+      labels:
+        severity: warning
     extraAlerts: []
   grafanaDashboard:
     enabled: false
@@ -232,6 +236,7 @@ speaker:
   healthProbePort: 17472
   tolerateMaster: true
   ignoreExcludeLB: null
+  drainOnCordon: false
   secretName: ""
   memberlist:
     mlBindPort: 7946
