@@ -191,6 +191,7 @@ func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 			<-previous.done
 			s.wasUp = previous.wasUp
 			s.absence = previous.absence
+			s.holdRejected = previous.holdRejected && s.key.Name() == previous.key.Name()
 		}
 		sleep.For(ctx, bgp.MinWait) // also without a previous session, because the peer may have been renamed
 		s.run(ctx)

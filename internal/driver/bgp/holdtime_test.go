@@ -176,6 +176,52 @@ func TestMinimumHoldTime(t *testing.T) {
 	}
 }
 
+// After an edit that resets the session, the node does not repeat a proposal that the same router has rejected: a
+// router may pause after each error, and all nodes are without a session at that time.
+func TestRejectionOutlivesReset(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		sameRouter   bool
+		wantRejected time.Duration
+	}{
+		"the same router": {sameRouter: true, wantRejected: defaultHold},
+		"another router":  {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			accept := func(c *net.TCPConn) { _ = handshake(c, 90); _ = skip(c, byte(bgp.TypeNotification)) }
+			var rejected bool
+			at := listen(t, func(c *net.TCPConn) {
+				if rejected {
+					accept(c)
+					return
+				}
+				rejected = true
+				_ = skip(c, byte(bgp.TypeOpen))
+				_, _ = c.Write(message(byte(bgp.TypeNotification), []byte{2, 6})) // Unacceptable Hold Time
+			})
+			other := listen(t, accept)
+			d, stop := speakUntil(t)
+			defer stop()
+			d.Set(desired(withDefaults(sessionAt("tor", at))))
+			before := awaitState(t, d, "tor", established)
+
+			if !tt.sameRouter {
+				at = other
+			}
+			edited := withDefaults(sessionAt("tor", at))
+			edited.Key.LocalAS++
+			d.Set(desired(edited))
+			got := awaitState(t, d, "tor", func(s bgp.SessionState) bool {
+				return established(s) && s.Since.After(before.Since)
+			})
+			if got.RejectedHoldTime != tt.wantRejected {
+				t.Errorf("session %+v, want a rejected hold time of %v", got, tt.wantRejected)
+			}
+		})
+	}
+}
+
 // With the default timers, a router whose TCP acknowledges outlasts the negotiated hold time. TestSilentRouter has the
 // same routers with a hold time that the user has set.
 func TestSlowRouter(t *testing.T) {
