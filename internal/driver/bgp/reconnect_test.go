@@ -5,7 +5,6 @@
 package bgp_test
 
 import (
-	"io"
 	"net"
 	"testing"
 	"time"
@@ -56,7 +55,7 @@ func timeToReconnect(t *testing.T, edit func(*bgp.Session)) time.Duration {
 	edited := time.Now()
 	edit(&s)
 	d.Set(desired(s))
-	_, _ = io.Copy(io.Discard, old) // until the speaker closes it
+	_ = skip(old, byte(bgp.TypeNotification)) // the speaker then waits for the router to close
 	_ = old.Close()
 	defer accept().Close()
 	return time.Since(edited)
