@@ -102,6 +102,11 @@ func TestDialErrors(t *testing.T) {
 			bgp.Endpoint{Address: netip.MustParseAddr("fe80::1%nosuch"), Port: 179},
 			"this node has no interface nosuch",
 		},
+		{
+			"link-local address without an interface",
+			bgp.Endpoint{Address: netip.MustParseAddr("fe80::1"), Port: 179},
+			"fe80::1 is link-local",
+		},
 		{"nobody behind the interface", bgp.Endpoint{Interface: "err0", Port: 179}, "err0"},
 	}
 	for _, tt := range tests {

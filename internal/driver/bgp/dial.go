@@ -152,6 +152,8 @@ func describe(err error, e bgp.Endpoint, address netip.Addr) error {
 		return fmt.Errorf("this node has no address from which to reach %s", address)
 	case errors.Is(err, syscall.EINVAL) && address.Zone() != "" && e.Device == "":
 		return fmt.Errorf("this node has no interface %s", address.Zone())
+	case errors.Is(err, syscall.EINVAL) && address.Is6() && address.IsLinkLocalUnicast() && e.Device == "":
+		return fmt.Errorf("%s is link-local: use a BGPPeer with both peerAddress and interface", address)
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		return fmt.Errorf("%s cannot be reached: "+
 			"the router is down, its address is wrong, or a firewall rejects port %d", address, e.Port)

@@ -108,7 +108,7 @@ func (d *routerDiscovery) awaitRouter(ctx context.Context, self netip.Addr) erro
 		}
 	}
 	return fmt.Errorf("no router was found on %s: enable Router Advertisements on the router, "+
-		"or also set peerAddress to its link-local address", d.iface.Name)
+		"or also set peerAddress to its link-local address (and dualStackAddressFamily for IPv4)", d.iface.Name)
 }
 
 // advertise sends Router Solicitations and Router Advertisements until close. It ignores errors, for example while the
