@@ -96,13 +96,15 @@ func awaitKeepalives(t *testing.T, d *bgpdriver.Driver, n uint64) {
 func TestDefaultHoldTime(t *testing.T) {
 	t.Parallel()
 	for i, tt := range []struct {
-		name  string
-		start routerStarter
+		name   string
+		start  routerStarter
+		outage time.Duration // from the first lost KEEPALIVE
 	}{
-		{"FRR", frrWith("")},
-		{"BIRD", plainBIRD},
-		{implementations[0].name, implementations[0].plain},
-		{implementations[1].name, implementations[1].plain},
+		{"FRR", frrWith(""), 4 * time.Second},
+		// BIRD shortens its hold timer at random to as little as 6.75 s, which TCP's retransmission after 6.6 s misses.
+		{"BIRD", plainBIRD, 2 * time.Second},
+		{implementations[0].name, implementations[0].plain, 4 * time.Second},
+		{implementations[1].name, implementations[1].plain, 4 * time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -118,9 +120,10 @@ func TestDefaultHoldTime(t *testing.T) {
 			}
 			await(t, "the router has the route", func() bool { return strings.Contains(routes(), prefix4) })
 
+			awaitKeepalives(t, d, 1) // so that none is lost before disconnect returns
 			reconnect := w.disconnect(t)
 			awaitKeepalives(t, d, 1)
-			time.Sleep(4 * time.Second) // the length of the outage, from the first lost KEEPALIVE
+			time.Sleep(tt.outage)
 			reconnect()
 			awaitKeepalives(t, d, 4)
 
