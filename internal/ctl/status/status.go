@@ -432,7 +432,7 @@ func (s *Status) checkServices(v *ctl.View) {
 	}
 }
 
-// checkParts adds a problem for each part of a Service that clients cannot reach, and reports whether all are announced.
+// checkParts adds a problem for each unreachable part of a Service, and reports whether all parts are announced.
 // A part is a set of IPs that are announced together.
 func (s *Status) checkParts(v *ctl.View, key model.ServiceKey) (announced bool) {
 	announced = true
