@@ -102,10 +102,11 @@ linters:
         heraldctl:
           files:
             - "!${config-path}/{cmd/heraldctl,internal/ctl,internal/docgen,internal/testing,e2etest}/**"
-            - "!${config-path}/controller/diff_test.go" # it compares heraldctl's prediction with the controller
+            - "!${config-path}/controller/diff*_test.go" # they compare heraldctl's prediction with the controller
           deny:
             - {pkg: github.com/heraldlb/herald/internal/ctl, desc: "the daemons must not link heraldctl's libraries"}
             - {pkg: k8s.io/cli-runtime, desc: "it would link Kustomize into the daemons"}
+            - {pkg: k8s.io/apiextensions-apiserver/pkg/apiserver, desc: "it would link CEL into the daemons"}
         # The layers of internal/ctl (see its package comment). Go's ban on import cycles covers the View and cli.
         ctl-support:
           list-mode: lax
@@ -148,6 +149,7 @@ linters:
             - github.com/heraldlb/herald/internal/ctl/explain
             - github.com/heraldlb/herald/internal/ctl/helm
             - github.com/heraldlb/herald/internal/ctl/input
+            - github.com/heraldlb/herald/internal/ctl/manifest
             - github.com/heraldlb/herald/internal/ctl/poll
             - github.com/heraldlb/herald/internal/ctl/render
             - github.com/heraldlb/herald/internal/ctl/rollout

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -22,18 +21,21 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/managedfields"
+	"k8s.io/apimachinery/pkg/util/managedfields/managedfieldstest"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/diff"
 	"github.com/heraldlb/herald/internal/ctl/manifest"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/chartobject"
 	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -41,27 +43,34 @@ import (
 
 var (
 	diffSeed      = flag.Uint64("diff-seed", 1, "the seed of the first history in TestDiffPredictsController")
-	diffHistories = flag.Uint64("diff-histories", 20, "the number of histories in TestDiffPredictsController")
+	diffHistories = flag.Uint64("diff-histories", 10, "the number of histories in TestDiffPredictsController")
 )
 
-// TestDiffPredictsController applies files of random edits to a cluster with a running allocationReconciler. Each time,
-// the IPs, the Valid conditions and the speakers' plans must change as heraldctl diff has predicted.
+// TestDiffPredictsController merges random pull requests into a repository, which a GitOps tool applies to a cluster
+// with a running controller. Each time, the IPs, the Valid conditions and the speakers' plans must change as heraldctl
+// diff has predicted.
 func TestDiffPredictsController(t *testing.T) {
 	t.Parallel()
-	const filesPerHistory = 40
+	const pullRequestsPerHistory = 40
 	seen := sets.New[string]()
 	scheme := kube.NewScheme()
+	previewer := manifest.NewPreviewer()
 	for seed := *diffSeed; seed < *diffSeed+*diffHistories && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {
 			c := newEditedCluster(t, scheme, seed)
-			for range filesPerHistory {
-				seen.Insert(c.checkPrediction(c.randomFile())...)
+			for range pullRequestsPerHistory {
+				c.repository.mergeRandomPullRequest()
+				seen.Insert(c.checkPrediction(previewer)...)
+				c.patchRarely()
 			}
 		})
 	}
-	want := []string{"ChangesIP", "GetsIP", "Invalid", "LosesIP", "Refused", "Unannounced"}
-	if !t.Failed() && !seen.HasAll(want...) {
-		t.Errorf("the histories cover only %v, want %v", sets.List(seen), want)
+	want := []string{
+		"ChangesIP", "GetsIP", "LosesIP", "Refused", "Unannounced", "Moves", "Rerouted", "Interrupted",
+		"Invalid", "Deleted", "Opens", "Resets", "Closes", "harmless",
+	}
+	if missing := sets.New(want...).Difference(seen); !t.Failed() && len(missing) > 0 {
+		t.Errorf("the histories do not cover %v", sets.List(missing))
 	}
 }
 
@@ -73,11 +82,18 @@ type editedCluster struct {
 	fakeCluster
 	t          *testing.T
 	seed       uint64
-	random     *rand.Rand
+	repository *repository
 	controller *allocationReconciler
 	journal    memoStore
-	writes     int      // in the latest reconcile
-	history    []string // all edits so far
+	writes     int // in the latest reconcile
+	// applied are the objects that users have written, with their managed fields.
+	applied map[cluster.ObjectID]*unstructured.Unstructured
+	// lastManifests has the input of the last write to each of them.
+	lastManifests map[cluster.ObjectID]*unstructured.Unstructured
+	// lost has the IPs that the controller has taken from each Service since the last prediction.
+	lost map[string][]netip.Addr
+	// owners are the nodes that answer ARP and NDP.
+	owners map[netip.Addr]model.NodeName
 }
 
 // cacheWithScheme saves fakeCache the work of building a scheme for each list.
@@ -89,21 +105,20 @@ type cacheWithScheme struct {
 func (c cacheWithScheme) Scheme() *runtime.Scheme { return c.scheme }
 
 func newEditedCluster(t *testing.T, scheme *runtime.Scheme, seed uint64) *editedCluster {
-	c := &editedCluster{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0))}
+	c := &editedCluster{
+		t:             t,
+		seed:          seed,
+		repository:    newRepository(t, seed),
+		applied:       map[cluster.ObjectID]*unstructured.Unstructured{},
+		lastManifests: map[cluster.ObjectID]*unstructured.Unstructured{},
+		lost:          map[string][]netip.Addr{},
+	}
 	c.controller = newController(&c.fakeCluster)
 	c.client = cacheWithScheme{&fakeCache{objs: &c.objs}, scheme}
 	c.controller.writer = c
 	c.controller.memory = memory.New(memoryWindow, &c.journal)
-	for _, name := range []string{"a", "b"} {
-		c.store(c.edit("Node", "", name, "", ""))
-		c.store(c.edit("Namespace", "", name, "", ""))
-	}
-	for i := range randomServices {
-		namespace, name := randomServiceName(i)
-		labels := "labels: {kubernetes.io/service-name: " + name + "}"
-		endpoints := "endpoints: [{addresses: [pod], nodeName: " + c.pick("a", "b") + "}]"
-		c.store(c.edit("EndpointSlice", namespace, name+"-4", labels, "addressType: IPv4, "+endpoints))
-		c.store(c.edit("EndpointSlice", namespace, name+"-6", labels, "addressType: IPv6, "+endpoints))
+	for _, obj := range c.repository.infrastructure() {
+		c.write(obj, "kubelet", false)
 	}
 	return c
 }
@@ -130,6 +145,7 @@ func (c *editedCluster) Apply(_ context.Context, writes []status.Write) kube.Out
 		next := list.New()
 		if list.Kind == "Service" {
 			next = patchedService(c.t, w)
+			c.noteLost(w.Object.(*corev1.Service), next.(*corev1.Service))
 		} else {
 			c.must(json.Unmarshal(c.mergePatch(w.Object, w.Patch), next))
 		}
@@ -138,6 +154,12 @@ func (c *editedCluster) Apply(_ context.Context, writes []status.Write) kube.Out
 		list.Set(items)
 	}
 	return kube.Outcome{}
+}
+
+func (c *editedCluster) noteLost(before, after *corev1.Service) {
+	key := snapshot.NameOf(before).String()
+	lost := sets.New(snapshot.Assigned(before)...).Delete(snapshot.Assigned(after)...)
+	c.lost[key] = append(c.lost[key], lost.UnsortedList()...)
 }
 
 func (c *editedCluster) mergePatch(obj snapshot.Object, patch []byte) []byte {
@@ -152,17 +174,67 @@ func indexOfObject(items []snapshot.Object, obj snapshot.Object) int {
 	return slices.IndexFunc(items, func(item snapshot.Object) bool { return item.GetUID() == obj.GetUID() })
 }
 
-// store does the API server's work. It reports whether it has changed the spec or the labels of an existing object.
-func (c *editedCluster) store(edit manifest.Edit) (changed bool) {
+// write sends an object through the API server's field manager, as a server-side apply or as an update. It reports
+// whether the object has changed.
+func (c *editedCluster) write(obj *unstructured.Unstructured, manager string, isApply bool) (changed bool) {
+	id := cluster.IDOf(obj.GetKind(), obj)
+	live := c.applied[id]
+	if isApply && c.isApplied(id, obj) {
+		return false
+	}
+	if live == nil {
+		live = &unstructured.Unstructured{}
+		live.SetGroupVersionKind(obj.GroupVersionKind())
+	}
+	fields := managedfieldstest.NewFakeFieldManager(managedfields.NewDeducedTypeConverter(), obj.GroupVersionKind())
+	var result runtime.Object
+	var err error
+	if isApply {
+		result, err = fields.Apply(live.DeepCopy(), obj.DeepCopy(), manager, true)
+	} else {
+		result, err = fields.Update(live.DeepCopy(), obj.DeepCopy(), manager)
+	}
+	c.must(err)
+	next := result.(*unstructured.Unstructured)
+	content := func(obj *unstructured.Unstructured) []any {
+		return []any{obj.GetName(), obj.GetLabels(), obj.GetAnnotations(), obj.Object["spec"]}
+	}
+	c.applied[id] = next
+	c.lastManifests[id] = obj
+	if reflect.DeepEqual(content(live), content(next)) {
+		return false
+	}
+	encoded, err := next.MarshalJSON()
+	c.must(err)
+	typed := c.list(id.Kind).New()
+	c.must(json.Unmarshal(encoded, typed))
+	typed.SetManagedFields(nil)
+	c.store(id, typed)
+	return true
+}
+
+// isApplied reports whether applying a manifest again would change nothing. The field manager is slow.
+func (c *editedCluster) isApplied(id cluster.ObjectID, manifest *unstructured.Unstructured) bool {
+	return c.lastManifests[id] == manifest && c.applied[id] != nil
+}
+
+func (c *editedCluster) delete(id cluster.ObjectID) {
+	delete(c.applied, id)
+	list := c.list(id.Kind)
+	list.Set(slices.DeleteFunc(list.Items(), func(obj snapshot.Object) bool { return cluster.IDOf(id.Kind, obj) == id }))
+}
+
+// store creates or replaces an object in the controller's cache.
+func (c *editedCluster) store(id cluster.ObjectID, obj snapshot.Object) {
 	time.Sleep(time.Second)
-	list := c.list(edit.Kind)
+	list := c.list(id.Kind)
 	items := list.Items()
-	obj := edit.Object.DeepCopyObject().(snapshot.Object)
-	i := indexOfObject(items, obj)
+	i := slices.IndexFunc(items, func(item snapshot.Object) bool { return cluster.IDOf(id.Kind, item) == id })
 	if i < 0 {
 		obj.SetCreationTimestamp(metav1.Now())
+		obj.SetUID(types.UID(fmt.Sprint(id, time.Now().Unix())))
 		list.Set(append(items, obj))
-		return false
+		return
 	}
 	previous := items[i]
 	items[i] = obj
@@ -171,6 +243,7 @@ func (c *editedCluster) store(edit manifest.Edit) (changed bool) {
 		return reflect.ValueOf(obj).Elem().FieldByName(name)
 	}
 	obj.SetCreationTimestamp(previous.GetCreationTimestamp())
+	obj.SetUID(previous.GetUID())
 	field(obj, "Status").Set(field(previous, "Status"))
 	if svc, ok := obj.(*corev1.Service); ok {
 		for name, value := range previous.GetAnnotations() {
@@ -182,8 +255,50 @@ func (c *editedCluster) store(edit manifest.Edit) (changed bool) {
 			svc.Status.LoadBalancer.Ingress = nil
 		}
 	}
-	sameSpec := reflect.DeepEqual(field(obj, "Spec").Interface(), field(previous, "Spec").Interface())
-	return !sameSpec || !reflect.DeepEqual(obj.GetLabels(), previous.GetLabels())
+}
+
+// sync applies the repository, prunes, and then applies the chart values. The controller runs between the objects.
+func (c *editedCluster) sync() {
+	listed := sets.New[cluster.ObjectID]()
+	for _, obj := range c.repository.objects {
+		listed.Insert(cluster.IDOf(obj.GetKind(), obj))
+		if c.write(obj, "kustomize-controller", true) {
+			c.settle()
+		}
+	}
+	for id, obj := range c.applied {
+		if !listed.Has(id) && obj.GetLabels()["repository"] != "" {
+			c.delete(id)
+		}
+	}
+	c.settle()
+
+	values, err := chartobject.Parse(c.repository.values)
+	c.must(err)
+	writes, err := (&chartObjectReconciler{client: c.client, namespace: ns, wanted: values}).plan(c.t.Context())
+	c.must(err)
+	for _, w := range writes {
+		w.object.SetNamespace(ns)
+		if w.action == chartDelete {
+			c.delete(cluster.IDOf(w.object.GetKind(), w.object))
+		} else {
+			c.write(w.object, chartobject.Manager, true)
+		}
+	}
+	c.settle()
+}
+
+// patchRarely sets a field of a pool by hand. Later applies keep it, unless they set it too.
+func (c *editedCluster) patchRarely() {
+	pool := c.applied[cluster.ObjectID{Kind: snapshot.KindPool, Namespace: ns, Name: c.repository.pick("p", "default")}]
+	if pool == nil || c.repository.random.IntN(10) > 0 {
+		return
+	}
+	pool = pool.DeepCopy()
+	c.must(unstructured.SetNestedField(pool.Object, c.repository.random.IntN(2) == 0, "spec", "autoAssign"))
+	c.repository.log("kubectl patch", pool)
+	c.write(pool, "kubectl-patch", false)
+	c.settle()
 }
 
 // settle reconciles until the controller writes nothing, and holds no revocation.
@@ -217,6 +332,10 @@ func (c *editedCluster) state() *cluster.State {
 			Displaced: m.Displaced,
 		})
 	}
+	for id, obj := range c.applied {
+		state.ManagedObjects = append(state.ManagedObjects, cluster.ManagedObject{ObjectID: id, Managers: cluster.ManagersOf(obj)})
+	}
+	state.L2Statuses = c.l2Statuses()
 	return state
 }
 
@@ -249,158 +368,64 @@ func (c *editedCluster) observe() userView {
 	return o
 }
 
-// unannounced returns the IPs of each Service for which no speaker has a candidate or a route.
-func (c *editedCluster) unannounced() map[string][]netip.Addr {
-	snap, _ := snapshot.Build(c.objs, snapshot.Options{Namespace: ns})
-	announced := sets.New[netip.Addr]()
-	for _, node := range snap.Nodes {
-		plan := announce.Plan(&snap, node.Name)
-		for _, g := range plan.Groups {
-			if len(g.Candidates) > 0 {
-				announced.Insert(g.Addresses...)
-			}
-		}
-		for _, session := range bgp.Plan(&snap, node.Name, plan.BGP, bgp.Inputs{}).Sessions {
-			for route := range session.Routes.Values() {
-				announced.Insert(route.Prefix.Addr())
-			}
-		}
-	}
-	out := map[string][]netip.Addr{}
-	for _, svc := range snap.Services {
-		out[svc.Key.String()] = slices.DeleteFunc(slices.Clone(svc.Assigned), announced.Has)
-	}
-	return out
-}
-
-// checkPrediction applies a file, and returns the kinds of change that were predicted.
-func (c *editedCluster) checkPrediction(file []manifest.Edit) (predicted []string) {
-	before, silentBefore := c.observe(), c.unannounced()
-	report := diff.Predict(c.state(), file)
-	edited := sets.New[string]()
-	for _, edit := range file {
-		edited.Insert(edit.Kind + "/" + edit.Name)
-		// The controller may run after any edit. These are the ones after which that can cost an IP.
-		if c.store(edit) && (edit.Kind == snapshot.KindPool || edit.Kind == "Namespace") {
-			c.settle()
-		}
-	}
-	c.settle()
-	after, silentAfter := c.observe(), c.unannounced()
+// checkPrediction syncs the repository, and returns the kinds of change that were predicted.
+func (c *editedCluster) checkPrediction(previewer *manifest.Previewer) (predicted []string) {
+	before, wireBefore := c.observe(), c.observeWire()
+	state := c.state()
+	options := manifest.Options{DefaultNamespace: ns, Prune: true, Selector: labels.Set{"repository": "main"}.AsSelector()}
+	changes, err := previewer.Preview(c.t.Context(), state, c.repository.render(), options)
+	c.must(err)
+	report := diff.Predict(state, changes)
+	clear(c.lost)
+	c.sync()
+	after, wireAfter := c.observe(), c.observeWire()
 
 	var got, want []string
 	for _, s := range report.Services {
-		got = append(got, fmt.Sprint(s.Namespace+"/"+s.Name, s.Before, s.After, s.Unannounced))
+		got = append(got, fmt.Sprint(s.Key(), s.Before, s.After, s.Unannounced, s.Harmful))
 		predicted = append(predicted, string(s.Change))
 	}
-	for key, ips := range after.ips {
-		moved := !sets.New(ips...).Equal(sets.New(before.ips[key]...))
-		fellSilent := !sets.New(silentBefore[key]...).HasAll(silentAfter[key]...)
+	for key := range sets.KeySet(before.ips).Union(sets.KeySet(after.ips)) {
+		old, ips := before.ips[key], after.ips[key]
+		loses := !sets.New(ips...).HasAll(old...) || sets.New(c.lost[key]...).HasAny(old...)
+		fellSilent := !sets.New(wireBefore.silent(old)...).HasAll(wireAfter.silent(ips)...)
+		disturbed := slices.ContainsFunc(old, func(ip netip.Addr) bool { return wireBefore.disturbs(wireAfter, ip) })
 		refused := after.refusals[key] != "" && after.refusals[key] != before.refusals[key]
-		if moved || fellSilent || refused {
-			want = append(want, fmt.Sprint(key, before.ips[key], ips, silentAfter[key]))
+		harmed := loses || fellSilent || disturbed || (refused && before.refusals[key] == "")
+		if harmed || refused || len(ips) != len(old) {
+			want = append(want, fmt.Sprint(key, " ", old, ips, wireAfter.silent(ips), harmed))
 		}
 	}
+	if len(report.Services) > 0 && !report.HarmsServices() {
+		predicted = append(predicted, "harmless")
+	}
+
+	for _, s := range report.Sessions {
+		predicted = append(predicted, string(s.Event))
+		for _, node := range s.Nodes {
+			got = append(got, fmt.Sprint(sessionName{node, s.Peer}, s.Event))
+		}
+	}
+	want = append(want, wireBefore.sessionEvents(wireAfter)...)
+
 	invalid := sets.New[string]()
 	for _, p := range report.Objects {
-		if p.Result == diff.Invalid {
+		predicted = append(predicted, string(p.Result))
+		if p.Result == diff.Invalid || p.Result == diff.Rejected {
 			invalid.Insert(p.Kind + "/" + p.Name)
-			predicted = append(predicted, string(p.Result))
 		}
 	}
-	// An object that was invalid already is listed only if it is edited, or has another error.
+	// An object that was invalid already is listed only if it is among the manifests, or has another error.
+	edited := sets.New[string]()
+	for _, edit := range changes.All() {
+		edited.Insert(edit.Kind + "/" + edit.Name)
+	}
 	got = append(got, sets.List(invalid)...)
 	unlisted := before.invalid.Difference(edited).Difference(invalid)
 	want = append(want, sets.List(after.invalid.Difference(unlisted))...)
 	if d := cmp.Diff(want, got, cmpopts.SortSlices(strings.Compare)); d != "" {
-		c.t.Fatalf("-diff-seed=%d (-happened +predicted):\n%s\n%s", c.seed, d, strings.Join(c.history, "\n"))
+		history := strings.Join(c.repository.history, "\n")
+		c.t.Fatalf("-diff-seed=%d:\n%s\n%+v\n(-happened +predicted):\n%s", c.seed, history, report, d)
 	}
 	return predicted
-}
-
-// edit returns an edit whose metadata and other fields are given as the content of YAML flow mappings.
-func (c *editedCluster) edit(kind, namespace, name, metadata, fields string) manifest.Edit {
-	text := fmt.Sprintf("{metadata: {%s}, %s}", metadata, fields)
-	c.history = append(c.history, fmt.Sprintf("%s %s/%s %s", kind, namespace, name, text))
-	obj := c.list(kind).New()
-	c.must(yaml.Unmarshal([]byte(text), obj))
-	obj.SetNamespace(namespace)
-	obj.SetName(name)
-	obj.SetUID(types.UID(kind + "/" + name))
-	return manifest.Edit{Kind: kind, Namespace: namespace, Name: name, Object: obj, Creates: true}
-}
-
-func (c *editedCluster) pick(choices ...string) string { return choices[c.random.IntN(len(choices))] }
-
-// rarely returns one of the fields, followed by a comma, in one of four calls. Otherwise it returns "".
-func (c *editedCluster) rarely(fields ...string) string {
-	return c.pick("", "", "", c.pick(fields...)+", ")
-}
-
-const randomServices = 8
-
-func randomServiceName(i int) (namespace, name string) {
-	return []string{"a", "b"}[i%2], fmt.Sprint("s", i)
-}
-
-func (c *editedCluster) randomFile() (file []manifest.Edit) {
-	c.history = append(c.history, "---")
-	for range 1 + c.random.IntN(4) {
-		switch n := c.random.IntN(10); {
-		case n < 4:
-			file = append(file, c.randomService())
-		case n < 7:
-			file = append(file, c.randomPool())
-		default:
-			file = append(file, c.randomOther())
-		}
-	}
-	return file
-}
-
-func (c *editedCluster) randomIP() string { return fmt.Sprint("192.0.2.", c.random.IntN(12)) }
-
-func (c *editedCluster) randomService() manifest.Edit {
-	namespace, name := randomServiceName(c.random.IntN(randomServices))
-	annotations := c.rarely("metallb.io/allow-shared-ip: key") + c.rarely(
-		"metallb.io/address-pool: "+c.pick("p", "q", "r"),
-		"metallb.io/loadBalancerIPs: "+c.randomIP(),
-		fmt.Sprintf(`metallb.io/loadBalancerIPs: "%s,%s"`, c.randomIP(), c.randomIP()),
-	)
-	const single, dual = "clusterIPs: [10.96.0.1]", `clusterIPs: [10.96.0.1, "fd00::1"], ipFamilyPolicy: `
-	spec := fmt.Sprintf("spec: {%s type: %s, ports: [{port: %s}], %s}",
-		c.rarely("externalTrafficPolicy: Local"),
-		c.pick("LoadBalancer", "LoadBalancer", "LoadBalancer", "LoadBalancer", "ClusterIP"),
-		c.pick("80", "443"),
-		c.pick(single, single, dual+"PreferDualStack", dual+"RequireDualStack"))
-	return c.edit("Service", namespace, name, "annotations: {"+annotations+"}", spec)
-}
-
-func (c *editedCluster) randomPool() manifest.Edit {
-	first := c.random.IntN(10)
-	addresses := fmt.Sprintf("192.0.2.%d-192.0.2.%d", first, first+c.random.IntN(4))
-	addresses += c.pick("", fmt.Sprintf(`, "2001:db8::%d/127"`, 2*c.random.IntN(4)))
-	options := c.rarely(
-		"autoAssign: false",
-		"serviceAllocation: {priority: 1, namespaces: [a]}",
-		"serviceAllocation: {namespaceSelectors: [{matchLabels: {tier: gold}}]}",
-		"quotas: [{ipv4: 1}]",
-	)
-	return c.edit(snapshot.KindPool, ns, c.pick("p", "q", "r"), "", "spec: {"+options+"addresses: ["+addresses+"]}")
-}
-
-func (c *editedCluster) randomOther() manifest.Edit {
-	gold := c.pick("", "labels: {tier: gold}")
-	nodes := c.rarely("nodeSelectors: [{matchLabels: {tier: gold}}]")
-	switch kind := c.pick("Node", "Namespace", "IPReservation", "BGPPeer", "L2Advertisement", "BGPAdvertisement"); kind {
-	case "Node", "Namespace":
-		return c.edit(kind, "", c.pick("a", "b"), gold, "")
-	case "IPReservation":
-		return c.edit(kind, "a", "kept", "", "spec: {"+c.pick("addresses: ["+c.randomIP()+"]", "pool: p, ipv4: 1")+"}")
-	case snapshot.KindPeer:
-		options := nodes + c.rarely("dualStackAddressFamily: true", "bfdProfile: missing")
-		return c.edit(kind, ns, "tor", "", "spec: {"+options+"myASN: 1, peerASN: 2, peerAddress: 172.16.0.1}")
-	default:
-		return c.edit(kind, ns, "ad", "", "spec: {"+nodes+"ipAddressPools: ["+c.pick("", "p", "q, r")+"]}")
-	}
 }

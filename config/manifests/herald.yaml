@@ -178,6 +178,47 @@ rules:
     verbs: [create, update, patch, delete, deletecollection]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: herald-heraldctl-view
+  labels:
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "v0.1.0"
+rules:
+  - apiGroups: [""]
+    resources: [namespaces, nodes, pods, resourcequotas, services]
+    verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [herald-allocations, kube-proxy]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    verbs: [list, watch]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [herald-controller]
+    verbs: [get]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, watch]
+  - apiGroups: [heraldlb.io]
+    resources: [bgpsessions, ipreservations]
+    verbs: [list, watch]
+  - apiGroups: [metallb.io]
+    resources:
+      - bfdprofiles
+      - bgpadvertisements
+      - bgppeers
+      - communities
+      - configurationstates
+      - ipaddresspools
+      - l2advertisements
+      - servicel2statuses
+    verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: herald-controller

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -42,7 +43,25 @@ func (c *viewClient) List(ctx context.Context, list client.ObjectList, opts ...c
 	if err != nil {
 		return err
 	}
+	for _, option := range opts {
+		if inspect, ok := option.(Inspect); ok {
+			kind.Transform = inspect.before(kind.Transform)
+		}
+	}
 	return ListInPages(ctx, c.WithWatch, list, kind, opts...)
+}
+
+// Inspect is an option for the lists of a view client. It is called with each object before that is stripped.
+type Inspect func(client.Object)
+
+// ApplyToList implements client.ListOption.
+func (Inspect) ApplyToList(*client.ListOptions) {}
+
+func (inspect Inspect) before(strip toolscache.TransformFunc) toolscache.TransformFunc {
+	return func(obj any) (any, error) {
+		inspect(obj.(client.Object))
+		return strip(obj)
+	}
 }
 
 // Watch implements client.WithWatch. The caller must receive its events until the channel is closed.

@@ -27,3 +27,48 @@ rules:
     resources: [ipreservations]
     verbs: [create, update, patch, delete, deletecollection]
 {{- end }}
+{{- if .Values.rbac.create }}
+---
+{{- /*
+All that heraldctl's read-only commands need. It is neither bound nor aggregated, because it shows the Pods and Services
+of all namespaces, and any password that is written in a BGPPeer.
+*/}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "herald.fullname" . }}-heraldctl-view
+  labels:
+    {{- include "herald.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [namespaces, nodes, pods, resourcequotas, services]
+    verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [herald-allocations, kube-proxy]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    verbs: [list, watch]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [herald-controller]
+    verbs: [get]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, watch]
+  - apiGroups: [heraldlb.io]
+    resources: [bgpsessions, ipreservations]
+    verbs: [list, watch]
+  - apiGroups: [metallb.io]
+    resources:
+      - bfdprofiles
+      - bgpadvertisements
+      - bgppeers
+      - communities
+      - configurationstates
+      - ipaddresspools
+      - l2advertisements
+      - servicel2statuses
+    verbs: [list, watch]
+{{- end }}

@@ -6,32 +6,38 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/diff"
 	"github.com/heraldlb/herald/internal/ctl/manifest"
 	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/program"
 )
 
-const diffLong = `Predicts what kubectl apply would do, and changes nothing. It lists the objects that would be
-invalid, and the Services that would get, lose or change an IP, or lose their announcement.
+const diffLong = `Predicts what applying manifests would do to clients, and changes nothing. It lists the objects that
+would be invalid or deleted, the BGP sessions that would open, reset or close, and the Services that
+would get, lose or change an IP, lose their announcement, move to another node, or get other next hops.
 
-It reads Herald's objects, Services, Namespaces, Nodes and ResourceQuotas, and skips other kinds.
-The API server validates them in a dry run if you are allowed to apply them.
+It reads Herald's objects and rendered chart, Services, Namespaces, Nodes and ResourceQuotas, and skips
+other kinds. It needs only read access.
 
-Exit codes: 0 if no Service would be affected, 1 if one would, 2 for an invalid object or an error.`
+Exit codes: 0 if no Service would be harmed, 1 if one would or if a new one would stay pending, 2 for
+an invalid object or an error.`
 
 const diffExample = `  heraldctl diff -f pools.yaml
-  kubectl kustomize overlays/prod | heraldctl diff -f - -o json
+  helm template herald charts/herald -n metallb-system -f values.yaml | heraldctl diff -f -
+  kubectl kustomize overlays/prod | heraldctl diff -f - --prune -l team=network -o json
   heraldctl diff -f manifests/ --from cluster.yaml`
 
-// The exit codes of diff, as in kubectl diff.
+// The exit codes of diff.
 const (
-	exitDiffers program.Exit = 1
+	exitHarmful program.Exit = 1
 	exitTrouble program.Exit = 2
 )
 
@@ -40,6 +46,8 @@ type differ struct {
 	source    *source
 	files     []string
 	recursive bool
+	selector  string
+	prune     bool
 	format    render.Format
 }
 
@@ -57,8 +65,8 @@ func diffCommand(s *source) *cobra.Command {
 				return trouble(cmd, err)
 			case report.HasErrors():
 				return exitTrouble
-			case len(report.Services) > 0:
-				return exitDiffers
+			case report.HarmsServices():
+				return exitHarmful
 			}
 			return nil
 		},
@@ -66,12 +74,14 @@ func diffCommand(s *source) *cobra.Command {
 	cmd.SetFlagErrorFunc(trouble)
 	cmd.Flags().StringSliceVarP(&d.files, "filename", "f", nil, "file or directory with manifests; - for stdin")
 	cmd.Flags().BoolVarP(&d.recursive, "recursive", "R", false, "also read subdirectories")
+	cmd.Flags().StringVarP(&d.selector, "selector", "l", "", "use only the objects with these labels")
+	cmd.Flags().BoolVar(&d.prune, "prune", false, "treat objects that match -l, and are not in the files, as deleted")
 	addOutputFlag(cmd, &d.format)
 	s.addFromFlag(cmd)
 	return cmd
 }
 
-// trouble prints an error, which would otherwise get the exit code that stands for a difference.
+// trouble prints an error, which would otherwise get the exit code that stands for harm.
 func trouble(cmd *cobra.Command, err error) error {
 	fmt.Fprintln(cmd.ErrOrStderr(), "heraldctl:", err)
 	return exitTrouble
@@ -86,28 +96,51 @@ func (d *differ) run(cmd *cobra.Command, args []string) (*diff.Report, error) {
 	case s.from == standardStream && slices.Contains(d.files, standardStream):
 		return nil, errors.New("-f and --from cannot both read standard input")
 	}
+	options, err := d.options()
+	if err != nil {
+		return nil, err
+	}
 	objects, err := d.readManifests(cmd)
 	if err != nil {
 		return nil, err
 	}
+	s.readForEdits = true
 	c, err := s.load(cmd, model.ServiceKey{})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(c.Denied) > 0 && options.FromDump:
+		denied := strings.Join(c.Denied, ", ")
+		return nil, fmt.Errorf("the dump lacks %s, which its author was not allowed to read", denied)
+	case len(c.Denied) > 0:
+		return nil, cluster.DeniedError(c.Denied)
+	}
+	changes, err := manifest.NewPreviewer().Preview(cmd.Context(), c, objects, options)
 	if err != nil {
 		return nil, err
 	}
-	options := manifest.Options{Namespace: s.namespace, DefaultNamespace: s.defaultNamespace()}
-	if s.from == "" {
-		if options.Client, err = s.connect(); err != nil {
-			return nil, err
-		}
-	}
-	edits, notes, err := manifest.Preview(cmd.Context(), c, objects, options)
-	if err != nil {
-		return nil, err
-	}
-	c.Notes = append(c.Notes, notes...)
+	report := diff.Predict(c, changes)
+	c.Notes = append(c.Notes, report.Notes...)
 	printNotes(cmd, c)
-	report := diff.Predict(c, edits)
 	return report, report.Print(cmd.OutOrStdout(), d.format)
+}
+
+func (d *differ) options() (options manifest.Options, err error) {
+	options = manifest.Options{
+		Namespace:        d.source.namespace,
+		DefaultNamespace: d.source.defaultNamespace(),
+		Prune:            d.prune,
+		FromDump:         d.source.from != "",
+	}
+	switch {
+	case d.selector != "":
+		if options.Selector, err = labels.Parse(d.selector); err != nil {
+			return options, fmt.Errorf("--selector: %w", err)
+		}
+	case d.prune:
+		return options, errors.New("--prune requires -l, with the labels of the objects that the files manage")
+	}
+	return options, nil
 }
 
 func (d *differ) readManifests(cmd *cobra.Command) (objects []*unstructured.Unstructured, err error) {

@@ -6,17 +6,22 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
-// TestDiff runs the command lines in testdata/diff/*.txtar against a dump. The files are like those of TestGolden, but
-// a section whose title has no spaces is a manifest. The API suite tests diff on a live cluster.
+// TestDiff runs the command lines in testdata/diff/*.txtar against a fake API server and a dump, which must give the
+// same output. The files are like those of TestGolden, but a section whose title has no spaces is a manifest. A command
+// line with --from runs only on the dump, and one with --as only on the server.
 func TestDiff(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/diff/*.txtar")
@@ -30,6 +35,9 @@ func TestDiff(t *testing.T) {
 		})
 	}
 }
+
+// hiddenInDump matches the notes on the secrets that a dump lacks.
+var hiddenInDump = regexp.MustCompile(`heraldctl: note: A dump hides .*\n`)
 
 func runDiffFile(t *testing.T, file string) {
 	t.Helper()
@@ -47,8 +55,14 @@ func runDiffFile(t *testing.T, file string) {
 			}
 			continue
 		}
-		args := strings.Fields(strings.ReplaceAll(section.Name, "-f ", "-f "+dir) + " --from " + dir + "dump")
-		got := strings.ReplaceAll(execute(t, nil, args...), dir, "")
+		args := strings.Fields(strings.NewReplacer("-f ", "-f "+dir, "--from ", "--from "+dir).Replace(section.Name))
+		got := strings.ReplaceAll(execute(t, ctltest.NewServer(t, objects), args...), dir, "")
+		if !slices.Contains(args, "--from") && !slices.Contains(args, "--as") {
+			fromDump := strings.ReplaceAll(execute(t, nil, append(args, "--from", dir+"dump")...), dir, "")
+			if diff := cmp.Diff(got, hiddenInDump.ReplaceAllString(fromDump, "")); diff != "" {
+				t.Errorf("%s (-live +dump):\n%s", section.Name, diff)
+			}
+		}
 		if *update {
 			section.Data = []byte(got)
 		} else if diff := cmp.Diff(string(section.Data), got); diff != "" {
@@ -75,7 +89,35 @@ func TestDiffReadsStandardInput(t *testing.T) {
 		spec: {addresses: [192.0.2.16/28]}}`))
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	if err := cmd.ExecuteContext(t.Context()); !errors.Is(err, exitDiffers) || !strings.Contains(out.String(), "192.0.2.16") {
+	if err := cmd.ExecuteContext(t.Context()); !errors.Is(err, exitHarmful) || !strings.Contains(out.String(), "192.0.2.16") {
 		t.Errorf("got %v, and the output:\n%s", err, &out)
+	}
+}
+
+// A prediction without reservations or quotas could be wrong, so diff needs even what other commands can do without.
+func TestDiffListsMissingPermissions(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file, dump := filepath.Join(dir, "node.yaml"), filepath.Join(dir, "dump.yaml")
+	if err := os.WriteFile(file, []byte("{apiVersion: v1, kind: Node, metadata: {name: node1}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	denying := func(resources ...string) *ctltest.Server {
+		server := ctltest.NewServer(t, threeNodes(t))
+		for _, resource := range resources {
+			server.Errors[resource] = apierrors.NewForbidden(schema.GroupResource{Resource: resource}, "", errors.New("no"))
+		}
+		return server
+	}
+	execute(t, denying("ipreservations", "leases"), "dump", dump)
+	for want, got := range map[string]string{
+		"read bgppeers, configmaps/herald-allocations, daemonsets, ipaddresspools, nodes: ask": execute(t,
+			denying("ipaddresspools", "daemonsets", "nodes", "bgppeers", "configmaps"), "diff", "-f", file),
+		"read ipreservations, resourcequotas: ask": execute(t, denying("resourcequotas", "ipreservations"), "diff", "-f", file),
+		"the dump lacks ipreservations, which":     execute(t, nil, "diff", "-f", file, "--from", dump),
+	} {
+		if !strings.Contains(got, want) || !strings.HasSuffix(got, "[exit code 2]\n") {
+			t.Errorf("got %q, want exit code 2 and %q", got, want)
+		}
 	}
 }

@@ -39,6 +39,7 @@ func dumpCommand(s *source) *cobra.Command {
 				file = args[0]
 			}
 			s.readLeaderAndKubeProxy = true
+			s.readForEdits = true
 			c, err := s.load(cmd, model.ServiceKey{})
 			if err != nil {
 				return err

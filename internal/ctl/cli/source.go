@@ -41,6 +41,7 @@ type source struct {
 	from            string // the file of a dump, or "-" for standard input
 
 	readLeaderAndKubeProxy bool
+	readForEdits           bool
 }
 
 func newSource(build charts.Build) *source {
@@ -114,6 +115,7 @@ func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) cluster.
 	opt := cluster.ReadOptions{
 		Namespace:          s.heraldNamespace,
 		LeaderAndKubeProxy: s.readLeaderAndKubeProxy,
+		ForEdits:           s.readForEdits,
 		Also:               also,
 		Now:                time.Now(),
 	}

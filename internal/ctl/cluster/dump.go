@@ -26,6 +26,7 @@ import (
 func Write(w io.Writer, c *State, format string) error {
 	c = new(*c)
 	c.Services = withoutSharingKeys(c.Services)
+	c.OtherServices = withoutAnnotations(c.OtherServices)
 	var err error
 	switch format {
 	case "json":
@@ -71,6 +72,18 @@ func mayHoldSharingKey(name string) bool {
 	return strings.Contains(strings.ToLower(name), "shar")
 }
 
+// withoutAnnotations returns shallow copies of Services that are not of type LoadBalancer. They may have a sharing key,
+// or the conditions of a former type.
+func withoutAnnotations(services []*corev1.Service) (out []*corev1.Service) {
+	for _, svc := range services {
+		svc = new(*svc)
+		svc.Annotations = nil
+		svc.Status = corev1.ServiceStatus{}
+		out = append(out, svc)
+	}
+	return out
+}
+
 // Load reads a dump in JSON or YAML. It returns an error unless the dump is complete, and in a known format.
 func Load(r io.Reader) (*State, error) {
 	text, err := input.ReadText(r)
@@ -104,5 +117,7 @@ func Load(r io.Reader) (*State, error) {
 func (c *State) hasEmptyItem() bool {
 	isNull := func(obj snapshot.Object) bool { return reflect.ValueOf(obj).IsNil() }
 	hasNull := func(list snapshot.List) bool { return slices.ContainsFunc(list.Items(), isNull) }
-	return slices.ContainsFunc(c.Lists(), hasNull) || slices.Contains(c.APIServers, nil)
+	return slices.ContainsFunc(c.Lists(), hasNull) ||
+		slices.Contains(c.APIServers, nil) ||
+		slices.Contains(c.OtherServices, nil)
 }

@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 )
@@ -19,7 +18,7 @@ import (
 func (r *reader) readNamespaceAndPools() {
 	c := r.state
 	pools := &v1beta1.IPAddressPoolList{}
-	r.store(pools, r.from.List(r.ctx, pools, client.InNamespace(c.Namespace)))
+	r.store(pools, r.list(pools, c.Namespace))
 	var speakers []appsv1.DaemonSet
 	if c.Namespace == "" && r.err == nil {
 		speakers = r.listSpeakerDaemonSets()

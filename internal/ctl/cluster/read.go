@@ -5,6 +5,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,6 +43,8 @@ type ReadOptions struct {
 	IgnoreExcludeLB *bool
 	// LeaderAndKubeProxy also reads which controller leads, and the configuration of kube-proxy.
 	LeaderAndKubeProxy bool
+	// ForEdits also reads what it takes to predict the result of applying a manifest; see State.OtherServices.
+	ForEdits bool
 	// Also names a Service that is read even if it is not of type LoadBalancer. It need not exist.
 	Also model.ServiceKey
 	// Now is the time of the snapshot.
@@ -51,8 +54,8 @@ type ReadOptions struct {
 const (
 	// DefaultNamespace is where Herald is installed unless the user chooses otherwise.
 	DefaultNamespace = "metallb-system"
-	// redactedPassword replaces a password. It is not empty, because a password can make a BGPPeer invalid.
-	redactedPassword = "(removed)"
+	// RedactedPassword replaces a password. It is not empty, because a password can make a BGPPeer invalid.
+	RedactedPassword = "(removed)"
 )
 
 // Read takes a snapshot of the cluster. The snapshot is not atomic: each kind is listed separately. Optional data that
@@ -61,16 +64,20 @@ const (
 // The client's lists must have the selectors and transforms of kube.ViewSelection, as those of kube.NewViewClient do.
 func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, error) {
 	c := &State{Format: Format, Taken: metav1.NewTime(opt.Now.UTC().Truncate(time.Second)), Namespace: opt.Namespace}
-	r := &reader{ctx: ctx, from: from, state: c}
+	r := &reader{ctx: ctx, from: from, state: c, forEdits: opt.ForEdits}
 	r.readNamespaceAndPools()
 	r.readLists()
 	r.filterServices(opt.Also)
 	r.readJournal()
 	r.addPods()
 	r.findChartLeftovers()
+	c.Denied = slices.Sorted(slices.Values(r.denied))
 	if opt.LeaderAndKubeProxy {
 		r.readLeader()
 		r.readKubeProxy()
+	}
+	if r.err == nil && r.forbidden != nil {
+		r.err = fmt.Errorf("%w\n%w", r.forbidden, DeniedError(slices.Sorted(slices.Values(r.denied))))
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -86,16 +93,37 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, err
 	return c, nil
 }
 
-// reader fills a State. After the first error it sends no more requests.
+// DeniedError returns the error for a user who may not read some resources.
+func DeniedError(resources []string) error {
+	return fmt.Errorf("you are not allowed to read %s: ask an administrator to bind the chart's herald-heraldctl-view "+
+		"ClusterRole to you, or for a heraldctl dump to use with --from", strings.Join(resources, ", "))
+}
+
+// reader fills a State. After the first error it sends no more requests. A missing permission does not stop it, so that
+// the user learns about all of them at once.
 type reader struct {
-	ctx     context.Context // a reader lives for one call of Read
-	from    client.Client
-	state   *State
-	err     error    // the first error
-	denied  []string // resources that the user may not list
-	missing []string // resources whose CustomResourceDefinitions are not installed
+	ctx      context.Context // a reader lives for one call of Read
+	from     client.Client
+	state    *State
+	forEdits bool
+
+	err       error    // the first error
+	forbidden error    // the first refusal to list a required resource
+	denied    []string // resources that the user may not read
+	missing   []string // resources whose CustomResourceDefinitions are not installed
 	// chartObjectFlags has the --chart-objects flag of each controller Pod. It may contain passwords.
 	chartObjectFlags []string
+
+	mu sync.Mutex // guards state.ManagedObjects while lists are read concurrently
+}
+
+// list reads the objects of a kind in one namespace, or in all if that is empty.
+func (r *reader) list(into client.ObjectList, namespace string) error {
+	options := []client.ListOption{client.InNamespace(namespace), client.UnsafeDisableDeepCopy}
+	if kind := kube.KindOf(into, r.from.Scheme()).Kind; r.forEdits && IsEditable(kind) {
+		options = append(options, kube.Inspect(func(obj client.Object) { r.addManagers(kind, obj) }))
+	}
+	return r.from.List(r.ctx, into, options...)
 }
 
 func (r *reader) note(format string, args ...any) {
@@ -119,12 +147,12 @@ func (r *reader) readLists() {
 	errs := make([]error, len(kinds))
 	var wg sync.WaitGroup
 	for i, kind := range kinds {
-		namespace := client.InNamespace(metav1.NamespaceAll)
+		namespace := metav1.NamespaceAll
 		if slices.Contains(inOwnNamespace, kind) {
-			namespace = client.InNamespace(c.Namespace)
+			namespace = c.Namespace
 		}
 		lists[i] = kube.NewList(kind, r.from.Scheme())
-		wg.Go(func() { errs[i] = r.from.List(r.ctx, lists[i], namespace, client.UnsafeDisableDeepCopy) })
+		wg.Go(func() { errs[i] = r.list(lists[i], namespace) })
 	}
 	wg.Wait()
 	for i, list := range lists {
@@ -133,11 +161,30 @@ func (r *reader) readLists() {
 	for _, list := range c.Lists() {
 		list.Set(byName(list.Items()))
 	}
+	slices.SortFunc(c.ManagedObjects, func(a, b ManagedObject) int { return a.Compare(b.ObjectID) })
+	r.redactPasswords()
+}
+
+// Digest identifies a password.
+type Digest [sha256.Size]byte
+
+// DigestOf returns the digest of a password.
+func DigestOf(password string) Digest { return sha256.Sum256([]byte(password)) }
+
+func (r *reader) redactPasswords() {
+	c := r.state
+	if r.forEdits {
+		c.Passwords = map[string]Digest{}
+	}
 	for i, p := range c.Peers {
-		if p.Spec.Password != "" {
-			c.Peers[i] = p.DeepCopy()
-			c.Peers[i].Spec.Password = redactedPassword
+		if p.Spec.Password == "" {
+			continue
 		}
+		if r.forEdits {
+			c.Passwords[p.Name] = DigestOf(p.Spec.Password)
+		}
+		c.Peers[i] = p.DeepCopy()
+		c.Peers[i].Spec.Password = RedactedPassword
 	}
 }
 
@@ -153,6 +200,8 @@ func (r *reader) filterServices(also model.ServiceKey) {
 		loadBalancers[KeyOf(s)] = isLoadBalancer
 		if isLoadBalancer || len(s.Spec.ExternalIPs) > 0 || KeyOf(s) == also {
 			c.Services = append(c.Services, s)
+		} else if r.forEdits {
+			c.OtherServices = append(c.OtherServices, s)
 		}
 	}
 
@@ -317,6 +366,9 @@ func (r *reader) store(list client.ObjectList, err error) {
 	case apierrors.IsForbidden(err) && unknown != "":
 		r.note("You are not allowed to list %s, so heraldctl does not know %s.", kind.Resource, unknown)
 		r.denied = append(r.denied, kind.Resource)
+	case apierrors.IsForbidden(err):
+		r.forbidden = cmp.Or(r.forbidden, fmt.Errorf("read %s: %w", kind.Resource, err))
+		r.denied = append(r.denied, kind.Resource)
 	default:
 		r.fail(kind.Resource, err)
 	}
@@ -333,6 +385,7 @@ func (r *reader) getOptional(kind, namespace, name string, into client.Object, u
 	case apierrors.IsForbidden(err):
 		r.note("You are not allowed to read the %s %s in namespace %s, so heraldctl does not know %s.",
 			kind, name, namespace, unknown)
+		r.denied = append(r.denied, kube.ResourceOf(kube.KindOf(into, r.from.Scheme())).Resource+"/"+name)
 	case !apierrors.IsNotFound(err):
 		r.fail(kind+" "+name, err)
 	}
@@ -358,8 +411,6 @@ func (r *reader) fail(what string, err error) {
 	}
 	advice := ""
 	switch {
-	case apierrors.IsForbidden(err):
-		advice = " (requires get and list permissions; or ask an administrator for a heraldctl dump, and use --from)"
 	case apierrors.IsUnauthorized(err):
 		advice = " (the API server rejected your credentials: log in again)"
 	case apierrors.IsResourceExpired(err):

@@ -202,7 +202,7 @@ func TestReadErrors(t *testing.T) {
 		{"forbidden", "services", apierrors.NewForbidden(resource("services"), "", nil), "read services: ", ""},
 		{
 			"forbidden, with advice", "nodes", apierrors.NewForbidden(resource("nodes"), "", nil),
-			"requires get and list", "",
+			"bind the chart's herald-heraldctl-view ClusterRole", "",
 		},
 		{"logged out", "ipaddresspools", apierrors.NewUnauthorized("no"), "log in again", ""},
 		{"broken", "endpointslices", errors.New("connection refused"), "read endpointslices: " +

@@ -11,6 +11,7 @@ package cluster
 import (
 	"net/netip"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
@@ -40,6 +41,8 @@ type State struct {
 	ChartLeftovers []ChartLeftover `json:"chartLeftovers,omitempty"`
 	// Notes say what could not be read, and what was guessed.
 	Notes []string `json:"notes,omitempty"`
+	// Denied are the resources that the user may not read, and that the planners would use.
+	Denied []string `json:"denied,omitempty"`
 	// Pods are Herald's Pods. The list is empty if there are none, or if the user may not list Pods.
 	Pods []ComponentPod `json:"pods,omitempty"`
 	// Absent is true if it is known that Herald has no Pods.
@@ -58,6 +61,14 @@ type State struct {
 
 	// Remembered are the Services that can get former IPs back.
 	Remembered []RememberedService `json:"remembered,omitempty"`
+
+	// OtherServices are the Services that Objects omits, reduced to their type and ClusterIPs. Like ManagedObjects and
+	// Passwords, they are read only with ReadOptions.ForEdits.
+	OtherServices []*corev1.Service `json:"otherServices,omitempty"`
+	// ManagedObjects say who has set which fields.
+	ManagedObjects []ManagedObject `json:"managedObjects,omitempty"`
+	// Passwords has the digest of each BGPPeer's spec.password, by name. A dump must not have them.
+	Passwords map[string]Digest `json:"-"`
 
 	// Taken is the time of the snapshot. It must stay the last field: a dump that lacks it was cut off.
 	Taken metav1.Time `json:"taken"`

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package diff implements heraldctl diff, which predicts how edits would affect objects and Services. It runs the
-// controller's planner on a copy of the cluster, before and after the edits, and compares the outcomes.
+// Package diff predicts how edits would affect objects, Services and BGP sessions, for heraldctl diff and for the
+// checks of install and upgrade. It runs the planners of the controller and the speakers on a copy of the cluster,
+// before and after the edits, and compares the outcomes.
 package diff
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -21,10 +22,24 @@ import (
 
 // Report is what would happen if edits were applied.
 type Report struct {
-	// Objects are the problems of the edited objects, and the new problems of others.
+	// Objects are the deleted objects, the problems of the edited ones, and the new problems of others.
 	Objects []ObjectProblem `json:"objects"`
+	// Sessions are sorted by peer.
+	Sessions []SessionChange `json:"sessions"`
 	// Services are sorted by Change, in the order of its constants, and then by namespace and name.
 	Services []ServiceChange `json:"services"`
+	// Notes say what was assumed, and what cannot be predicted.
+	Notes []string `json:"-"`
+
+	// Kept are the Services that keep all their IPs, sorted.
+	Kept []model.ServiceKey `json:"-"`
+	// NoPools means that no pool is left. Services keep their IPs only until there is one again.
+	NoPools bool `json:"-"`
+}
+
+// HarmsServices reports whether any ServiceChange is Harmful.
+func (r *Report) HarmsServices() bool {
+	return slices.ContainsFunc(r.Services, func(c ServiceChange) bool { return c.Harmful })
 }
 
 // Change is the main effect on a Service.
@@ -35,117 +50,187 @@ const (
 	LosesIP     Change = "LosesIP"
 	ChangesIP   Change = "ChangesIP"
 	Unannounced Change = "Unannounced" // no node may announce one of its IPs
+	Moves       Change = "Moves"       // the owner of a VIP stops answering ARP and NDP for it
+	Rerouted    Change = "Rerouted"    // the routers get other next hops
+	Interrupted Change = "Interrupted" // it loses an IP or a route, and should get it back
 	Refused     Change = "Refused"     // it does not get what it requests, and keeps any IPs that it has
 	GetsIP      Change = "GetsIP"
 )
 
 func (c Change) rank() int {
-	return slices.Index([]Change{LosesIP, ChangesIP, Unannounced, Refused, GetsIP}, c)
+	return slices.Index([]Change{LosesIP, ChangesIP, Unannounced, Moves, Rerouted, Interrupted, Refused, GetsIP}, c)
 }
 
 // ServiceChange is the effect on one Service.
 type ServiceChange struct {
-	Namespace string       `json:"namespace"`
-	Name      string       `json:"name"`
-	Change    Change       `json:"change"`
-	Before    []netip.Addr `json:"before,omitempty"`
-	After     []netip.Addr `json:"after,omitempty"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	Change    Change `json:"change"`
+	// Harmful means that clients would notice, or that a Service without a problem would not get what it requests.
+	Harmful bool         `json:"harmful"`
+	Before  []netip.Addr `json:"before,omitempty"`
+	After   []netip.Addr `json:"after,omitempty"`
 	// Unannounced are those of After that no node may announce.
 	Unannounced []netip.Addr `json:"unannounced,omitempty"`
 	// Message gives the causes, for people.
 	Message string `json:"message,omitempty"`
+
+	// LosesAnnouncement means that the Service had an announced IP, and has more Unannounced ones than before.
+	LosesAnnouncement bool `json:"-"`
 }
 
-// Predict returns the effects of applying the edits in order. It leaves out what would happen without them, and does
-// not modify its arguments.
-func Predict(c *cluster.State, edits []manifest.Edit) *Report {
-	s := newSimulation(c)
-	before := s.settle(nil)
-	clear(s.losses)
-	after := s.apply(edits)
+// Key returns the namespace and name of the Service.
+func (c *ServiceChange) Key() model.ServiceKey {
+	return model.ServiceKey{Namespace: c.Namespace, Name: c.Name}
+}
 
-	x := comparison{before: before.Allocations(), after: after.Allocations(), losses: s.losses}
-	if !c.NoSpeakers {
-		x.silentBefore, x.silentAfter = before.silences(), after.silences()
+// Predict returns the effects of the changes. It leaves out what would happen without them, and does not modify its
+// arguments.
+func Predict(c *cluster.State, changes *manifest.Changes) *Report {
+	s := newSimulation(c)
+	var before *outcome
+	if installs := c.Absent && changes.Release != nil; installs {
+		before = s.asIs() // without the release, no controller would act
+	} else {
+		before = s.settle(nil)
 	}
-	r := &Report{Objects: objectProblems(c.Namespace, edits, before, after), Services: []ServiceChange{}}
-	for key := range sets.KeySet(x.before).Union(sets.KeySet(x.after)) { // sorted below
+	clear(s.losses)
+	after := s.apply(changes)
+
+	x := comparison{
+		before:  before.allocations(),
+		after:   after.allocations(),
+		losses:  s.losses,
+		network: compareNetworks(before, after, changes.Release),
+		types:   after.serviceTypes(),
+	}
+	r := &Report{
+		Objects:  objectProblems(c.Namespace, changes.All(), before, after),
+		Sessions: x.network.sessionChanges(),
+		Services: []ServiceChange{},
+		NoPools:  len(after.state.Pools) == 0,
+	}
+	keys := sets.KeySet(x.before).Union(sets.KeySet(x.after)).UnsortedList()
+	slices.SortFunc(keys, model.ServiceKey.Compare)
+	for _, key := range keys {
 		if change := x.changeOf(key); change.Change != "" {
 			r.Services = append(r.Services, change)
 		}
+		if ips := x.before[key].IPs; len(ips) > 0 && x.after[key].hasAll(ips) {
+			r.Kept = append(r.Kept, key)
+		}
 	}
-	slices.SortFunc(r.Services, func(a, b ServiceChange) int {
-		return cmp.Or(
-			cmp.Compare(a.Change.rank(), b.Change.rank()),
-			cmp.Compare(a.Namespace, b.Namespace),
-			cmp.Compare(a.Name, b.Name),
-		)
+	slices.SortStableFunc(r.Services, func(a, b ServiceChange) int {
+		return cmp.Compare(a.Change.rank(), b.Change.rank())
 	})
+
+	r.Notes = slices.Concat(changes.Notes, x.network.notes())
+	if s.batched {
+		r.Notes = append(r.Notes, "There are many edits for a cluster of this size, "+
+			"so diff assumes that the controller sees some of them together.")
+	}
 	return r
 }
 
 // comparison holds the state of the Services before and after the edits.
 type comparison struct {
-	before, after             map[model.ServiceKey]Allocation
-	silentBefore, silentAfter map[model.ServiceKey]silence
-	losses                    map[model.ServiceKey]loss
+	before, after map[model.ServiceKey]allocation
+	losses        map[model.ServiceKey][]loss
+	network       *networkChange
+	// types has the type of each Service that exists after the edits.
+	types map[model.ServiceKey]corev1.ServiceType
 }
 
 // changeOf returns the effect on a Service. Its Change is empty if there is none.
 func (x *comparison) changeOf(key model.ServiceKey) ServiceChange {
 	before, after := x.before[key], x.after[key]
 	c := ServiceChange{Namespace: key.Namespace, Name: key.Name, Before: before.IPs, After: after.IPs}
-	loses := !after.HasAll(before.IPs)
-	awaitsLease := after.Reason.Code == reason.LeasePending && before.Reason.Code != reason.LeasePending
-	gets := !before.HasAll(after.IPs) || awaitsLease
-	isRefused := after.hasProblem() && after.Reason.Code != before.Reason.Code
+	loses := !after.hasAll(before.IPs)
+	awaitsLease := after.Reason.Code == reason.LeasePending
+	gets := !before.hasAll(after.IPs) || (awaitsLease && before.Reason.Code != reason.LeasePending)
+	silentBefore, silentAfter := x.network.silences(key)
+	disruption := x.disruptionOf(key)
 	switch {
 	case loses && gets:
 		c.Change = ChangesIP
 	case loses:
 		c.Change = LosesIP
-	case x.fallsSilent(key):
+	case !sets.New(silentBefore.ips...).HasAll(silentAfter.ips...):
 		c.Change = Unannounced
+	case disruption.change != "":
+		c.Change = disruption.change
 	case gets:
 		c.Change = GetsIP
-	case isRefused:
+	case after.hasProblem() && after.Reason.Code != before.Reason.Code:
 		c.Change = Refused
 	default:
 		return c
 	}
+	isNewlyRefused := after.hasProblem() && !awaitsLease && !before.hasProblem()
+	c.Harmful = c.Change.rank() < Refused.rank() || isNewlyRefused
+	c.Unannounced = silentAfter.ips
+	c.LosesAnnouncement = len(before.IPs) > len(silentBefore.ips) && len(silentAfter.ips) > len(silentBefore.ips)
+
 	var causes []string
 	if loses {
-		causes = x.whyLost(key)
+		causes = append(causes, x.whyLost(key))
+	} else if c.Change == disruption.change {
+		causes = append(causes, disruption.why)
 	}
 	if after.hasProblem() {
 		causes = append(causes, after.Reason.Text)
 	}
-	if silent, ok := x.silentAfter[key]; ok {
-		c.Unannounced = silent.ips
-		causes = append(causes, silent.why.Text)
-	}
-	c.Message = strings.Join(causes, "; ")
+	causes = append(causes, silentAfter.why)
+	c.Message = strings.Join(slices.DeleteFunc(causes, func(text string) bool { return text == "" }), "; ")
 	return c
 }
 
-// fallsSilent reports whether a Service has an unannounced IP that was announced before, or that is new.
-func (x *comparison) fallsSilent(key model.ServiceKey) bool {
-	isNew := func(ip netip.Addr) bool { return !slices.Contains(x.silentBefore[key].ips, ip) }
-	return slices.ContainsFunc(x.silentAfter[key].ips, isNew)
+// disruption is what clients would notice of an IP that a Service keeps. The zero value is nothing.
+type disruption struct {
+	change Change
+	why    string
 }
 
-// whyLost explains why a Service has lost an IP, unless its Allocation does.
-func (x *comparison) whyLost(key model.ServiceKey) []string {
+// worse returns the more harmful of two disruptions.
+func (d disruption) worse(other disruption) disruption {
+	if d.change == "" || (other.change != "" && other.change.rank() < d.change.rank()) {
+		return other
+	}
+	return d
+}
+
+// disruptionOf returns the worst disruption among the IPs that a Service has both before and after the edits.
+func (x *comparison) disruptionOf(key model.ServiceKey) (worst disruption) {
+	for _, ip := range x.before[key].IPs {
+		if !slices.Contains(x.after[key].IPs, ip) {
+			continue
+		}
+		worst = worst.worse(x.network.disruptionOf(key, ip))
+		if i := slices.IndexFunc(x.losses[key], func(l loss) bool { return l.Address == ip }); i >= 0 {
+			worst = worst.worse(disruption{Interrupted, x.losses[key][i].String() + "; a later object restores it"})
+		}
+	}
+	return worst
+}
+
+// whyLost explains why a Service has lost an IP. It returns "" if its allocation does.
+func (x *comparison) whyLost(key model.ServiceKey) string {
 	if _, isServed := x.after[key]; !isServed {
-		return []string{"it is no longer a LoadBalancer Service"}
+		return x.whyUnserved(key)
 	}
-	l, found := x.losses[key]
-	if !found {
-		return nil
+	if losses := x.losses[key]; len(losses) > 0 {
+		return losses[0].String()
 	}
-	if l.after == nil {
-		return []string{fmt.Sprintf("%s is cleared: %s", l.Address, l.Why)}
+	return ""
+}
+
+// whyUnserved explains why Herald no longer serves a Service.
+func (x *comparison) whyUnserved(key model.ServiceKey) string {
+	switch serviceType, exists := x.types[key]; {
+	case !exists:
+		return "it is deleted"
+	case serviceType != corev1.ServiceTypeLoadBalancer:
+		return "it is no longer a LoadBalancer Service"
 	}
-	return []string{fmt.Sprintf("%s is cleared as soon as %s %s is applied: %s",
-		l.Address, l.after.Kind, l.after.Name, l.Why)}
+	return "Herald no longer serves its loadBalancerClass"
 }

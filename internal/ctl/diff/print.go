@@ -24,8 +24,14 @@ func (r *Report) Print(w io.Writer, format render.Format) error {
 		}
 		fmt.Fprintln(w)
 	}
+	if len(r.Sessions) > 0 {
+		if err := sessionTable().Print(w, format, r.Sessions, nil); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
 	if len(r.Services) == 0 {
-		_, err := fmt.Fprintln(w, "No Service would get, lose or change an IP, or lose its announcement.")
+		_, err := fmt.Fprintln(w, "No Service would get, lose or change an IP, or be announced from other nodes.")
 		return err
 	}
 	shown := r.Services
@@ -46,6 +52,15 @@ func objectTable() render.Table[ObjectProblem] {
 		Titles: []string{"KIND", "NAME", "RESULT", "MESSAGE"},
 		Cells: func(p *ObjectProblem, _ int) []string {
 			return []string{p.Kind, path.Join(p.Namespace, p.Name), string(p.Result), p.Message}
+		},
+	}
+}
+
+func sessionTable() render.Table[SessionChange] {
+	return render.Table[SessionChange]{
+		Titles: []string{"BGPPEER", "SESSION", "NODES", "MESSAGE"},
+		Cells: func(c *SessionChange, limit int) []string {
+			return []string{c.Peer, string(c.Event), render.Abbreviate(c.Nodes, limit), c.Message}
 		},
 	}
 }

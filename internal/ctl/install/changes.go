@@ -3,85 +3,86 @@
 package install
 
 import (
-	"encoding/json"
-	"fmt"
+	"context"
+	"net/netip"
 	"slices"
+	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/core/prose"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
-	"github.com/heraldlb/herald/internal/kube/chartobject"
+	"github.com/heraldlb/herald/internal/ctl/diff"
+	"github.com/heraldlb/herald/internal/ctl/helm"
+	"github.com/heraldlb/herald/internal/ctl/manifest"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// chartLists predicts what the controller will do with the objects in the chart values.
-type chartLists struct{ chartobject.Values }
-
-// appliedTo returns the cluster as it will be once the controller has applied the lists.
-func (l chartLists) appliedTo(live *cluster.State) (*cluster.State, error) {
-	next := *live
-	for _, list := range next.Configuration() {
-		if err := l.applyList(list, live); err != nil {
-			return nil, err
-		}
-	}
-	for _, pool := range next.Pools {
-		if i := indexOfName(live.Pools, pool.Name); i >= 0 {
-			pool.Status = live.Pools[i].Status // it has the DHCP leases and IPv6 prefixes
-		}
-	}
-	return &next, nil
+// prediction is what heraldctl diff reports for the rendered chart. Its methods turn that into the results of checks.
+type prediction struct {
+	*diff.Report
+	live *ctl.View
 }
 
-// applyList creates, updates and deletes the objects of one kind. Created and updated objects have no status.
-func (l chartLists) applyList(list snapshot.List, live *cluster.State) error {
-	isDeleted := func(object snapshot.Object) bool { return l.Deletes(list.ChartValue, object, live.Pools) }
-	objects := slices.DeleteFunc(list.Items(), isDeleted)
-	for _, defined := range l.Objects(list.ChartValue) {
-		want, err := objectOf(defined, list)
-		if err != nil {
-			return fmt.Errorf("%s: %s: %w", list.ChartValue, defined.GetName(), err)
-		}
-		want.SetNamespace(live.Namespace)
-		switch i := indexOfName(objects, want.GetName()); {
-		case i < 0:
-			want.SetCreationTimestamp(live.Taken)
-			objects = append(objects, want)
-		case !chartobject.IsCurrent(objects[i], want): // the entry has changed; until then, manual edits are kept
-			want.SetCreationTimestamp(objects[i].GetCreationTimestamp())
-			objects[i] = want
-		}
-	}
-	list.Set(objects)
-	return nil
-}
-
-func indexOfName[T metav1.Object](objects []T, name string) int {
-	return slices.IndexFunc(objects, func(object T) bool { return object.GetName() == name })
-}
-
-func objectOf(defined *unstructured.Unstructured, list snapshot.List) (snapshot.Object, error) {
-	encoded, err := json.Marshal(defined.Object)
+// predict runs heraldctl diff on a rendered chart.
+func predict(ctx context.Context, live *cluster.State, rendered []byte) (*prediction, error) {
+	objects, err := helm.ParseManifest(rendered)
 	if err != nil {
 		return nil, err
 	}
-	object := list.New()
-	return object, json.Unmarshal(encoded, object)
+	options := manifest.Options{DefaultNamespace: live.Namespace}
+	changes, err := manifest.NewPreviewer().Preview(ctx, live, objects, options)
+	if err != nil {
+		return nil, err
+	}
+	return &prediction{Report: diff.Predict(live, changes), live: ctl.NewView(live)}, nil
+}
+
+// inPools reports whether an IP is in an existing pool as the allocator sees it, including DHCP leases and IPv6
+// prefixes.
+func (p *prediction) inPools(ip netip.Addr) bool {
+	return slices.ContainsFunc(p.live.Snapshot.Pools, func(pool model.Pool) bool { return pool.Contains(ip) })
+}
+
+// services names the Services whose change passes a test.
+func (p *prediction) services(test func(*diff.ServiceChange) bool) (names []string) {
+	for i := range p.Services {
+		if change := &p.Services[i]; test(change) {
+			names = append(names, change.Key().String())
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// checkObjects fails if the API server or the controller would reject an object. The other predictions then leave out
+// the chart values.
+func (p *prediction) checkObjects() preflight.Result {
+	var problems []string
+	for _, object := range p.Objects {
+		if object.Result == diff.Rejected {
+			problems = append(problems, object.Kind+" "+object.Name+": "+object.Message)
+		}
+	}
+	if len(problems) == 0 {
+		return preflight.Pass("no object would be rejected")
+	}
+	return preflight.Result{
+		Severity: preflight.Failure,
+		Message:  strings.Join(problems, "; "),
+		Fix:      "Correct the values. The controller applies none of their objects while one is invalid.",
+	}
 }
 
 // checkDeletions warns about pools, advertisements and peers that earlier values defined, and that the new ones delete.
-func (l chartLists) checkDeletions(live *cluster.State) preflight.Result {
+func (p *prediction) checkDeletions() preflight.Result {
 	var deleted []string
-	for _, list := range live.Configuration() {
-		if list.Kind == snapshot.KindBFDProfile || list.Kind == snapshot.KindCommunity {
-			continue // the objects that refer to them keep working
-		}
-		for _, object := range list.Items() {
-			if l.Deletes(list.ChartValue, object, live.Pools) {
-				deleted = append(deleted, list.Kind+" "+object.GetName())
-			}
+	for _, object := range p.Objects {
+		// The objects that refer to a deleted BFDProfile or Community keep working.
+		isHarmless := object.Kind == snapshot.KindBFDProfile || object.Kind == snapshot.KindCommunity
+		if object.Result == diff.Deleted && !isHarmless {
+			deleted = append(deleted, object.Kind+" "+object.Name)
 		}
 	}
 	if len(deleted) == 0 {
@@ -94,37 +95,74 @@ func (l chartLists) checkDeletions(live *cluster.State) preflight.Result {
 	}
 }
 
+// isAdopted reports whether a Service gets an IP from a pool in place of those that another load balancer has left.
+// IPs are another load balancer's if no annotation names their pool, and no current pool contains them.
+func (p *prediction) isAdopted(change *diff.ServiceChange) bool {
+	svc, isServed := p.live.Service(change.Key())
+	isLeftover := isServed && len(svc.AssignedPools) == 0 && !slices.ContainsFunc(svc.Assigned, p.inPools)
+	return isLeftover && change.Change == diff.ChangesIP
+}
+
+// kept names the Services whose IPs all remain in a pool.
+func (p *prediction) kept() []string {
+	if p.NoPools {
+		return nil
+	}
+	return prose.Strings(p.Kept)
+}
+
 // checkRenumbering fails if a Service would lose an IP that it has from a pool. It only warns if the IP is from another
 // load balancer, and Herald would replace it.
-func checkRenumbering(r renumbering) preflight.Result {
+func (p *prediction) checkRenumbering() preflight.Result {
+	dropped := p.services(func(c *diff.ServiceChange) bool {
+		return (c.Change == diff.LosesIP || c.Change == diff.ChangesIP) && !p.isAdopted(c)
+	})
+	if p.NoPools && len(p.live.Cluster.Pools) > 0 {
+		dropped = append(dropped, prose.Strings(p.Kept)...)
+	}
+	adopted := p.services(p.isAdopted)
 	switch {
-	case len(r.Dropped) > 0:
+	case len(dropped) > 0:
 		return preflight.Result{
 			Severity: preflight.Failure,
-			Message:  "no pool would keep the IPs of " + preflight.List(r.Dropped),
+			Message:  "no pool would keep the IPs of " + preflight.List(dropped),
 			Fix: "Include their ranges or DHCP pool in the values: a new list replaces the old one.\n" +
 				"If you ignore this check, these Services get other IPs, or become unreachable.",
 		}
-	case len(r.Adopted) > 0:
+	case len(adopted) > 0:
 		return preflight.Result{
 			Severity: preflight.Warning,
-			Message:  "Herald will replace the IPs that another load balancer gave " + preflight.List(r.Adopted),
+			Message:  "Herald will replace the IPs that another load balancer gave " + preflight.List(adopted),
 			Fix:      "To keep these IPs, add them to a pool.",
 		}
-	case len(r.Kept) == 0:
+	case len(p.kept()) == 0:
 		return preflight.Pass("no Service has an IP from a pool")
 	}
-	return preflight.Pass("unchanged for %s", preflight.List(r.Kept))
+	return preflight.Pass("unchanged for %s", preflight.List(p.kept()))
 }
 
-// checkAdvertisements fails if there are Services that would lose their advertisement.
-func checkAdvertisements(losing []string) preflight.Result {
-	if len(losing) == 0 {
+// checkAdvertisements fails if a Service would no longer be announced. It warns if one would be announced from other
+// nodes, or over new BGP sessions.
+func (p *prediction) checkAdvertisements() preflight.Result {
+	if silent := p.services(func(c *diff.ServiceChange) bool { return c.LosesAnnouncement }); len(silent) > 0 {
+		return preflight.Result{
+			Severity: preflight.Failure,
+			Message:  "with the new configuration, no node would announce " + preflight.List(silent),
+			Fix: "Check the pool names and selectors in l2Advertisements and bgpAdvertisements, " +
+				"the bgpPeers, and speaker.enabled.",
+		}
+	}
+	isDisrupted := func(c diff.ServiceChange) bool {
+		return c.Change == diff.Moves || c.Change == diff.Rerouted || c.Change == diff.Interrupted
+	}
+	i := slices.IndexFunc(p.Services, isDisrupted)
+	if i < 0 {
 		return preflight.Pass("no Service loses its advertisement")
 	}
+	disrupted := p.services(func(c *diff.ServiceChange) bool { return isDisrupted(*c) })
 	return preflight.Result{
-		Severity: preflight.Failure,
-		Message:  "no valid advertisement in the new configuration covers " + preflight.List(losing),
-		Fix:      "Check the pool names and selectors in l2Advertisements and bgpAdvertisements, and speaker.enabled.",
+		Severity: preflight.Warning,
+		Message:  "the new configuration can break the connections to " + preflight.List(disrupted),
+		Fix:      "For " + p.Services[i].Key().String() + ", " + p.Services[i].Message + ".",
 	}
 }

@@ -3,9 +3,11 @@
 package install
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -23,6 +25,11 @@ services:
 - metadata: {name: web, namespace: a, annotations: {metallb.io/ip-allocated-from-pool: default}}
   spec: {type: LoadBalancer, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1], ipFamilies: [IPv4]}
   status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}
+endpointSlices:
+- metadata: {name: web, namespace: a, labels: {kubernetes.io/service-name: web}}
+  addressType: IPv4
+  endpoints: [{addresses: [10.244.0.1], nodeName: node1}]
+serviceL2Statuses: [{status: {node: node1, serviceNamespace: a, serviceName: web}}]
 `
 
 func decode[T any](t *testing.T, text string) (value T) {
@@ -36,6 +43,45 @@ func decode[T any](t *testing.T, text string) (value T) {
 func listsOf(t *testing.T, values string) chartLists {
 	t.Helper()
 	return chartLists{decode[chartobject.Values](t, values)}
+}
+
+// rendered returns the part of the rendered chart that has the values.
+func rendered(t *testing.T, values string) []byte {
+	t.Helper()
+	flag, err := yaml.YAMLToJSON([]byte(values))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Appendf(nil, `---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: c, namespace: lb, labels: {app.kubernetes.io/component: controller}},
+ spec: {template: {spec: {containers: [{name: controller, args: [%q]}]}}}}`, "--chart-objects="+string(flag))
+}
+
+func predicted(t *testing.T, live *cluster.State, values string) *prediction {
+	t.Helper()
+	p, err := predict(t.Context(), live, rendered(t, values))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// applied returns a cluster with the objects of the values added.
+func applied(t *testing.T, live *cluster.State, values string) *cluster.State {
+	t.Helper()
+	for _, list := range live.Configuration() {
+		objects := list.Items()
+		for _, defined := range listsOf(t, values).Objects(list.ChartValue) {
+			defined.SetNamespace(live.Namespace)
+			object := list.New()
+			if err := runtime.DefaultUnstructuredConverter.FromUnstructured(defined.Object, object); err != nil {
+				t.Fatal(err)
+			}
+			objects = append(objects, object)
+		}
+		list.Set(objects)
+	}
+	return live
 }
 
 func TestChangesAreComparedWithLivePools(t *testing.T) {
@@ -69,29 +115,21 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 		"pool restricted":        {before: same, after: pools(pinned), drops: true},
 		"user's pool":            {before: same, since: disown, after: pools(other)},
 		"edit kept":              {before: moved, since: edit, after: pools(moved)},
-		"edit overwritten":       {before: "{name: default}", since: edit, after: pools(moved), drops: true},
+		"edit overwritten":       {before: "{name: default, spec: {addresses: [203.0.113.0/28]}}", since: edit, after: pools(moved), drops: true},
 		"DHCP pool changed":      {before: dhcp, since: grant, after: pools(resized)},
 		"DHCP pool replaced":     {before: dhcp, since: grant, after: pools(other), drops: true, deletes: true},
 		"range replaced by DHCP": {before: same, after: pools(dhcp), drops: true},
 	} {
-		live := decode[*cluster.State](t, clusterWithService)
-		var err error
-		if live, err = listsOf(t, pools(tt.before)).appliedTo(live); err != nil {
-			t.Fatal(err)
-		}
+		live := applied(t, decode[*cluster.State](t, clusterWithService), pools(tt.before))
 		if tt.since != nil {
 			tt.since(live.Pools[0])
 		}
-		lists := listsOf(t, tt.after)
-		after, err := lists.appliedTo(live)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := checkRenumbering(planRenumbering(live, after))
+		p := predicted(t, live, tt.after)
+		got := p.checkRenumbering()
 		if (got.Severity == preflight.Failure) != tt.drops || !strings.Contains(got.Message, "a/web") {
 			t.Errorf("%s: got %+v", name, got)
 		}
-		if got := lists.checkDeletions(live); (got.Severity == preflight.Warning) != tt.deletes {
+		if got := p.checkDeletions(); (got.Severity == preflight.Warning) != tt.deletes {
 			t.Errorf("%s: got %+v", name, got)
 		}
 	}
@@ -119,27 +157,11 @@ func TestLeftoverIPIsReplaced(t *testing.T) {
 	} {
 		live := decode[*cluster.State](t, clusterWithService)
 		live.Services[0].Annotations = nil
-		var err error
-		if live, err = listsOf(t, tt.before).appliedTo(live); err != nil {
-			t.Fatal(err)
-		}
-		after, err := listsOf(t, tt.after).appliedTo(live)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := checkRenumbering(planRenumbering(live, after)); got.Severity != tt.want {
+		live.Absent = true
+		if got := predicted(t, applied(t, live, tt.before), tt.after).checkRenumbering(); got.Severity != tt.want {
 			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
 		}
 	}
-}
-
-func applied(t *testing.T, live *cluster.State, values string) *cluster.State {
-	t.Helper()
-	next, err := listsOf(t, values).appliedTo(live)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return next
 }
 
 func TestLosingAdvertisement(t *testing.T) {
@@ -148,26 +170,40 @@ func TestLosingAdvertisement(t *testing.T) {
 		pool    = "ipAddressPools: [{name: default, spec: {addresses: [192.0.2.0/28]}}]\n"
 		renamed = "ipAddressPools: [{name: lan, spec: {addresses: [192.0.2.0/28]}}]\n"
 		none    = "l2Advertisements: []\n"
+		peer    = "bgpPeers: [{name: tor, spec: {myASN: 1, peerASN: 2, peerAddress: 192.0.2.254}}]\n"
 	)
 	l2 := func(spec string) string { return "l2Advertisements: [{name: all, spec: {" + spec + "}}]" }
 	for name, tt := range map[string]struct {
 		before, after string
-		loses         bool
+		want          preflight.Severity
 	}{
-		"value unset":        {l2(""), pool, false},
-		"never advertised":   {none, none, false},
-		"switched to BGP":    {l2(""), none + "bgpAdvertisements: [{name: all}]", false},
-		"renamed everywhere": {l2("ipAddressPools: [default]"), renamed + l2("ipAddressPools: [lan]"), false},
-		"only pool renamed":  {l2("ipAddressPools: [default]"), renamed, true},
-		"deleted":            {l2(""), none, true},
-		"mistyped pool":      {l2(""), l2("ipAddressPools: [other]"), true},
-		"other Services":     {l2(""), l2("serviceSelectors: [{matchLabels: {a: b}}]"), true},
-		"no node":            {l2(""), l2("nodeSelectors: [{matchLabels: {a: b}}]"), true},
+		"value unset":        {l2(""), pool, preflight.Passed},
+		"never advertised":   {none, none, preflight.Passed},
+		"switched to BGP":    {l2(""), none + peer + "bgpAdvertisements: [{name: all}]", preflight.Warning},
+		"BGP without a peer": {l2(""), none + "bgpAdvertisements: [{name: all}]", preflight.Failure},
+		"renamed everywhere": {l2("ipAddressPools: [default]"), renamed + l2("ipAddressPools: [lan]"), preflight.Passed},
+		"only pool renamed":  {l2("ipAddressPools: [default]"), renamed, preflight.Failure},
+		"deleted":            {l2(""), none, preflight.Failure},
+		"mistyped pool":      {l2(""), l2("ipAddressPools: [other]"), preflight.Failure},
+		"other Services":     {l2(""), l2("serviceSelectors: [{matchLabels: {a: b}}]"), preflight.Failure},
+		"no node":            {l2(""), l2("nodeSelectors: [{matchLabels: {a: b}}]"), preflight.Failure},
 	} {
 		live := applied(t, decode[*cluster.State](t, clusterWithService), pool+tt.before)
-		got := checkAdvertisements(losingAdvertisement(live, applied(t, live, tt.after)))
-		if (got.Severity == preflight.Failure) != tt.loses {
-			t.Errorf("%s: got %+v", name, got)
+		if got := predicted(t, live, tt.after).checkAdvertisements(); got.Severity != tt.want {
+			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
+		}
+	}
+}
+
+func TestRejectedValues(t *testing.T) {
+	t.Parallel()
+	for spec, want := range map[string]preflight.Severity{
+		"myASN: 4200000000, peerASN: 2, peerAddress: 192.0.2.254":         preflight.Passed,
+		"myASN: 1, peerASN: 2, peerAddress: 192.0.2.254, interface: eth0": preflight.Failure,
+	} {
+		p := predicted(t, decode[*cluster.State](t, clusterWithService), "bgpPeers: [{name: tor, spec: {"+spec+"}}]")
+		if got := p.checkObjects(); got.Severity != want {
+			t.Errorf("%s: got %+v, want %s", spec, got, want)
 		}
 	}
 }
@@ -180,9 +216,10 @@ func TestRenamedPoolKeepsAdvertisement(t *testing.T) {
 	}
 	live := applied(t, decode[*cluster.State](t, clusterWithService), values("default", "[default]"))
 	live.L2Advertisements[0].Status.Accepted.Spec = `{"ipAddressPools": ["default"]}`
-	for selected, want := range map[string]int{"[lan]": 0, "[lan, dmz]": 0, "[default]": 1} {
-		if got := losingAdvertisement(live, applied(t, live, values("lan", selected))); len(got) != want {
-			t.Errorf("%s: got %v, want %d Services", selected, got, want)
+	for selected, fails := range map[string]bool{"[lan]": false, "[lan, dmz]": false, "[default]": true} {
+		got := predicted(t, live, values("lan", selected)).checkAdvertisements()
+		if (got.Severity == preflight.Failure) != fails {
+			t.Errorf("%s: got %+v", selected, got)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
@@ -32,7 +33,7 @@ func inventoryOf(t *testing.T, pairs ...string) *inventory {
 	for i := range inv.pools.Items {
 		live.Pools = append(live.Pools, &inv.pools.Items[i])
 	}
-	inv.inPools = inPoolsOf(live)
+	inv.inPools = (&prediction{live: ctl.NewView(live)}).inPools
 	return inv
 }
 

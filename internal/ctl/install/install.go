@@ -58,9 +58,9 @@ type Plan struct {
 	release   *helm.Rendered
 	workloads *workloads
 	inventory *inventory
-	// live has the objects that the allocator reads, and next is the same cluster with the new values applied.
-	live *cluster.State
-	next *cluster.State
+	// live has the objects that the allocator reads.
+	live       *cluster.State
+	prediction *prediction
 	// ranges are those in the values.
 	ranges      []poolRange
 	createsPool bool
@@ -104,14 +104,14 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	// Also read the leader and kube-proxy's configuration. The check after the rollout (verify.go) uses this state to
 	// tell new problems from existing ones.
 	options.LeaderAndKubeProxy = true
+	options.ForEdits = true
 	if p.live, err = cluster.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}
-	p.inventory.inPools = inPoolsOf(p.live)
-	if p.next, err = p.workloads.lists.appliedTo(p.live); err != nil {
+	if p.prediction, err = predict(ctx, p.live, []byte(p.release.Manifest)); err != nil {
 		return nil, err
 	}
-	p.next.NoSpeakers = !p.workloads.hasSpeakers()
+	p.inventory.inPools = p.prediction.inPools
 	if upgrade {
 		if p.installedClass, err = in.Helm.installedClass(ctx); err != nil {
 			return nil, err
@@ -146,6 +146,9 @@ func (in *Installer) checkCluster(ctx context.Context, p *Plan) {
 	for _, warning := range p.release.Warnings() {
 		in.report(valuesCheck, preflight.Result{Severity: preflight.Warning, Message: warning})
 	}
+	if objects := p.prediction.checkObjects(); objects.Severity != preflight.Passed {
+		in.report(valuesCheck, objects)
+	}
 	if len(p.ranges) > 0 {
 		in.report(rangesCheck, p.workloads.lists.checkOverlap(p.live))
 	}
@@ -157,12 +160,12 @@ func (in *Installer) checkCluster(ctx context.Context, p *Plan) {
 		in.report(bgpCheck, p.inventory.checkRestart())
 	}
 	// Pools and IPs outlive a release, so a new installation can change them too.
-	if deletions := p.workloads.lists.checkDeletions(p.live); p.upgrade || deletions.Severity != preflight.Passed {
+	if deletions := p.prediction.checkDeletions(); p.upgrade || deletions.Severity != preflight.Passed {
 		in.report(deletionsCheck, deletions)
 	}
 	in.checkAssignedIPs(p)
-	if losing := losingAdvertisement(p.live, p.next); p.upgrade || len(losing) > 0 {
-		in.report(advertisementsCheck, checkAdvertisements(losing))
+	if advertisements := p.prediction.checkAdvertisements(); p.upgrade || advertisements.Severity != preflight.Passed {
+		in.report(advertisementsCheck, advertisements)
 	}
 	firstPool := p.createsPool && len(p.inventory.pools.Items) == 0
 	if firstPool || p.changesClass() || !p.upgrade {
@@ -193,9 +196,8 @@ func (in *Installer) checkAssignedIPs(p *Plan) {
 	if wrongClass {
 		in.report(assignedIPsCheck, class)
 	}
-	r := planRenumbering(p.live, p.next)
-	renumbering := checkRenumbering(r)
-	showsPass := !wrongClass && (p.upgrade || len(r.Kept) > 0)
+	renumbering := p.prediction.checkRenumbering()
+	showsPass := !wrongClass && (p.upgrade || len(p.prediction.kept()) > 0)
 	if renumbering.Severity != preflight.Passed || showsPass {
 		in.report(assignedIPsCheck, renumbering)
 	}

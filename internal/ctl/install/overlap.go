@@ -16,6 +16,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
+// chartLists are the objects in the chart values.
+type chartLists struct{ chartobject.Values }
+
 // namedRange is a range with the pool that has it.
 type namedRange struct {
 	model.Range

@@ -5,208 +5,213 @@ package manifest
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/sets"
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// concurrency is the number of objects that Preview works on at a time.
-const concurrency = 8
-
-// Edit is the result of applying one object.
-type Edit struct {
-	Kind, Namespace, Name string
-	// Object is what the API server would store, except for its status. It is nil if the edit is Rejected.
-	Object snapshot.Object
-	// Creates means that the object does not exist yet.
-	Creates bool
-	// Rejected is why the API server would not store the object, or empty.
-	Rejected string
+// Changes are what applying some manifests would do to the objects of a cluster.
+type Changes struct {
+	// Edits are those of the manifests, in order, followed by the deletions of pruning.
+	Edits []Edit
+	// Release is nil unless the manifests include Herald's controller. It takes effect after the Edits.
+	Release *Release
+	// Notes say what was assumed.
+	Notes []string
 }
+
+// All returns the edits of the manifests, and then those of the release.
+func (c *Changes) All() []Edit {
+	if c.Release == nil {
+		return c.Edits
+	}
+	return slices.Concat(c.Edits, c.Release.Edits)
+}
+
+// Edit is the result of applying or deleting one object.
+type Edit struct {
+	cluster.ObjectID
+	Action Action
+	// Object is what the API server would store, without a status, and stripped like the objects of a State. It is nil
+	// if the Action is Delete, Reject or Ignore.
+	Object snapshot.Object
+	// Why explains an Action that has no Object.
+	Why string
+}
+
+// Action is what happens to an object.
+type Action int
+
+// The actions.
+const (
+	Create Action = iota
+	Update
+	Keep // nothing changes that Herald reads
+	Delete
+	Reject // the API server or the controller would refuse the object
+	Ignore // the object is not in Herald's namespace
+)
 
 // Options configure Preview.
 type Options struct {
-	// Client reads the stored objects, and sends dry runs. It is nil if the State is from a dump.
-	Client client.Client
 	// Namespace is the one that the user has named. As in kubectl, an object must not name another. It may be empty.
 	Namespace string
 	// DefaultNamespace is that of objects that name none.
 	DefaultNamespace string
+	// Selector, unless it is nil, limits the manifests to those with matching labels.
+	Selector labels.Selector
+	// Prune deletes the applied objects that match the Selector, and that are not among the manifests.
+	Prune bool
+	// FromDump means that the State was loaded from a dump.
+	FromDump bool
 }
 
-// Preview returns an Edit for each object that can affect IPs or announcements, in order, and notes on what it had to
-// assume. It takes ownership of the objects.
-func Preview(
+// Previewer previews manifests. It keeps the schemas that it has compiled.
+type Previewer struct{ kinds kinds }
+
+// NewPreviewer returns a Previewer for the CustomResourceDefinitions in the chart.
+func NewPreviewer() *Previewer { return &Previewer{kinds: newKinds()} }
+
+// Preview returns what applying the objects would change. The State must have been read with ForEdits, and is not
+// modified. Preview takes ownership of the objects.
+func (previewer *Previewer) Preview(
 	ctx context.Context, c *cluster.State, objects []*unstructured.Unstructured, opt Options,
-) (edits []Edit, notes []string, err error) {
-	p := &previewer{Options: opt, state: c, scheme: kube.NewScheme(), families: clusterFamilies(&c.Objects)}
-	if p.kinds, err = relevantKinds(&c.Objects, p.scheme); err != nil {
-		return nil, nil, err
-	}
-	objects = slices.DeleteFunc(objects, p.isIrrelevant)
-	if len(objects) == 0 {
-		return nil, []string{"None of the objects is of a kind that affects IPs or announcements."}, nil
+) (*Changes, error) {
+	p := newPreview(c, previewer.kinds, opt)
+	objects, err := p.selectObjects(objects)
+	if err != nil {
+		return nil, err
 	}
 	if err := p.setNamespaces(objects); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if p.Client == nil {
-		notes = append(notes, dumpNote)
-		notes = append(notes, p.aliasSharingKeys(objects)...)
+	if err := p.checkUnrendered(objects); err != nil {
+		return nil, err
 	}
-	if edits, err = p.previewAll(ctx, objects); err != nil {
-		return nil, nil, err
+	if opt.FromDump {
+		p.aliasSharingKeys(objects)
 	}
-	if p.denied.Load() {
-		notes = append(notes, "You are not allowed to apply some objects, so the API server has not validated them.")
+	for _, obj := range objects {
+		p.add(ctx, obj)
 	}
-	return edits, notes, nil
+	if opt.Prune {
+		p.prune(objects)
+	}
+	if err := p.addRelease(ctx, objects); err != nil {
+		return nil, err
+	}
+	if len(p.changes.Edits) == 0 && p.changes.Release == nil {
+		p.note("None of the objects is of a kind that affects IPs or announcements.")
+	}
+	return &p.changes, nil
 }
 
-// previewer is the state of one call of Preview.
-type previewer struct {
+// preview does the API server's work for one call of Preview.
+type preview struct {
 	Options
-	state  *cluster.State
-	scheme *runtime.Scheme
-	kinds  map[schema.GroupVersionKind]*kind
+	state *cluster.State
+	kinds kinds
 	// families are the IP families of the cluster, the primary one first.
 	families []corev1.IPFamily
-	// denied means that the user lacks the permission for a dry run.
-	denied atomic.Bool
+	managers map[cluster.ObjectID][]cluster.Manager
+
+	// objects are the stored objects, after the edits so far.
+	objects map[cluster.ObjectID]snapshot.Object
+	quotas  quotas
+	changes Changes
 }
 
-// isIrrelevant reports whether an object cannot affect Herald. A mistyped kind in the core API group or in one of
-// Herald's is relevant, and so is a mistyped group. Without its group, an apiVersion names the core group.
-func (p *previewer) isIrrelevant(obj *unstructured.Unstructured) bool {
-	gvk := obj.GroupVersionKind()
-	groups := []string{corev1.GroupName, api.GroupMetalLB, api.GroupHerald}
-	isMistyped := slices.Contains(groups, gvk.Group) && !p.scheme.Recognizes(gvk)
-	return p.kinds[gvk] == nil && !isMistyped && p.meantGroup(gvk) == ""
-}
-
-// meantGroup returns the API group of one of Herald's kinds if gvk has a mistake for it, and otherwise "". Other
-// projects have kinds of the same names, such as Calico's BGPPeer.
-func (p *previewer) meantGroup(gvk schema.GroupVersionKind) string {
-	for known := range p.kinds {
-		if known.Kind == gvk.Kind && known.Group != gvk.Group && snapshot.ResemblesOwnDomain(gvk.Group) {
-			return known.Group
+func newPreview(c *cluster.State, kinds kinds, opt Options) *preview {
+	p := &preview{
+		Options:  opt,
+		state:    c,
+		kinds:    kinds,
+		families: clusterFamilies(&c.Objects),
+		managers: map[cluster.ObjectID][]cluster.Manager{},
+		objects:  map[cluster.ObjectID]snapshot.Object{},
+		quotas:   quotas{},
+	}
+	for _, managed := range c.ManagedObjects {
+		p.managers[managed.ObjectID] = managed.Managers
+	}
+	for _, list := range c.Lists() {
+		if kinds.byName[list.Kind] == nil {
+			continue
+		}
+		for _, obj := range list.Items() {
+			p.store(cluster.IDOf(list.Kind, obj), obj)
 		}
 	}
-	return ""
+	for _, svc := range c.OtherServices {
+		p.store(cluster.IDOf(cluster.KindService, svc), svc)
+	}
+	return p
 }
 
-func (p *previewer) setNamespaces(objects []*unstructured.Unstructured) error {
+func (p *preview) store(id cluster.ObjectID, obj snapshot.Object) {
+	p.quotas.record(p.objects[id], obj)
+	p.objects[id] = obj
+}
+
+// note adds a note, unless it was added before.
+func (p *preview) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.changes.Notes, text) {
+		p.changes.Notes = append(p.changes.Notes, text)
+	}
+}
+
+// selectObjects returns the objects that match the selector.
+func (p *preview) selectObjects(objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
+	if p.Selector == nil {
+		return objects, nil
+	}
+	all := len(objects)
+	objects = slices.DeleteFunc(objects, func(obj *unstructured.Unstructured) bool {
+		return !p.Selector.Matches(labels.Set(obj.GetLabels()))
+	})
+	if len(objects) == 0 {
+		return nil, fmt.Errorf("no object in the files has labels that match %s", p.Selector)
+	}
+	if skipped := all - len(objects); skipped > 0 {
+		p.note("Like kubectl, diff skips the objects that do not match %s: %d of %d.", p.Selector, skipped, all)
+	}
+	return objects, nil
+}
+
+func (p *preview) setNamespaces(objects []*unstructured.Unstructured) error {
 	for _, obj := range objects {
-		k := p.kinds[obj.GroupVersionKind()]
+		k, err := p.kinds.lookup(obj.GroupVersionKind())
+		isRelevant := k != nil || err != nil || isControllerDeployment(obj)
 		namespace := cmp.Or(obj.GetNamespace(), p.DefaultNamespace)
 		switch {
 		case k != nil && !k.isNamespaced():
 			namespace = ""
-		case p.Namespace != "" && namespace != p.Namespace:
+		case isRelevant && p.Namespace != "" && namespace != p.Namespace:
 			return fmt.Errorf("the namespace of %s %s/%s does not match -n %s: specify only one",
 				obj.GetKind(), namespace, obj.GetName(), p.Namespace)
+		case !isRelevant && obj.GetNamespace() == "" && p.Namespace == "":
+			continue // it may be cluster-scoped
 		}
 		obj.SetNamespace(namespace)
 	}
 	return nil
 }
 
-func (p *previewer) previewAll(ctx context.Context, objects []*unstructured.Unstructured) ([]Edit, error) {
-	existing := sets.New("", p.state.Namespace)
-	for _, namespace := range p.state.Namespaces {
-		existing.Insert(namespace.Name)
+// add applies a manifest, if it is of a kind that can affect Herald.
+func (p *preview) add(ctx context.Context, manifest *unstructured.Unstructured) {
+	id := cluster.IDOf(manifest.GetKind(), manifest)
+	switch k, err := p.kinds.lookup(manifest.GroupVersionKind()); {
+	case err != nil:
+		p.changes.Edits = append(p.changes.Edits, Edit{ObjectID: id, Action: Reject, Why: err.Error()})
+	case k != nil:
+		p.changes.Edits = append(p.changes.Edits, p.edit(ctx, k, manifest, isApplier))
+	default:
+		p.noteSecret(manifest)
 	}
-	created := sets.New[string]()
-	edits := make([]Edit, len(objects))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(concurrency)
-	for i, obj := range objects {
-		edit := &edits[i]
-		*edit = Edit{Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName()}
-		if edit.Kind == kindNamespace {
-			created.Insert(edit.Name)
-		}
-		if !existing.Has(edit.Namespace) && !created.Has(edit.Namespace) {
-			edit.Rejected = fmt.Sprintf("namespace %q does not exist: create it first", edit.Namespace)
-			continue
-		}
-		group.Go(func() error {
-			err := p.preview(ctx, edit, obj, existing.Has(edit.Namespace))
-			if rejected, ok := errors.AsType[rejection](err); ok {
-				edit.Object, edit.Rejected = nil, rejected.Error()
-			} else if err != nil {
-				return fmt.Errorf("check %s %s: %w", edit.Kind, edit.Name, err)
-			}
-			return nil
-		})
-	}
-	return edits, group.Wait()
-}
-
-// rejection is an error with which the API server would refuse an object.
-type rejection struct{ error }
-
-// preview completes an Edit. It first does the API server's work itself, and then prefers the result of a dry run. That
-// is impossible in a namespace that does not exist yet.
-func (p *previewer) preview(ctx context.Context, edit *Edit, obj *unstructured.Unstructured, hasNamespace bool) error {
-	if group := p.meantGroup(obj.GroupVersionKind()); group != "" {
-		return rejection{fmt.Errorf("%s has no kind %s: use the API group %s", obj.GetAPIVersion(), edit.Kind, group)}
-	}
-	k := p.kinds[obj.GroupVersionKind()]
-	if k == nil {
-		return rejection{fmt.Errorf("%s has no kind %s", obj.GetAPIVersion(), obj.GetKind())}
-	}
-	if obj.GetName() == "" {
-		return rejection{errors.New("metadata.name is missing, or is not a string")}
-	}
-	stored, err := p.stored(ctx, k, obj)
-	if err != nil {
-		return err
-	}
-	edit.Creates = stored == nil
-	r, err := newRequest(k, obj, stored)
-	if err != nil {
-		return rejection{err}
-	}
-	if edit.Object, err = r.emulate(); err != nil {
-		return rejection{err}
-	}
-	if p.Client != nil && hasNamespace {
-		result, err := r.dryRun(ctx, p.Client)
-		if !errors.Is(err, errDenied) {
-			edit.Object = result
-			return err
-		}
-		p.denied.Store(true)
-	}
-	return p.setBuiltInDefaults(edit.Object, k.known[keyOf(obj)])
-}
-
-// stored returns the object that a manifest would update, or nil.
-func (p *previewer) stored(
-	ctx context.Context, k *kind, obj *unstructured.Unstructured,
-) (*unstructured.Unstructured, error) {
-	if p.Client == nil {
-		return storedInDump(k, obj)
-	}
-	stored := &unstructured.Unstructured{}
-	stored.SetGroupVersionKind(obj.GroupVersionKind())
-	if err := p.Client.Get(ctx, client.ObjectKeyFromObject(obj), stored); err != nil {
-		return nil, client.IgnoreNotFound(err)
-	}
-	return stored, nil
 }

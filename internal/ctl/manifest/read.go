@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package manifest finds out what kubectl apply would store, without changing the cluster.
+// Package manifest finds out what applying manifests would store. It works on a snapshot of the cluster and sends no
+// requests, so the result does not depend on the user's permissions, or on whether the snapshot is from a dump.
 //
-//	files --Read--> objects --Preview--> Edits
+//	files --Read--> objects --Preview--> Changes
 package manifest
 
 import (

@@ -3,43 +3,117 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// setBuiltInDefaults stands in for a dry run of a built-in kind. It fills in the fields that the planners read, and
-// returns a rejection for the mistakes that would mislead them. previous is nil unless the State has the object.
-func (p *previewer) setBuiltInDefaults(obj, previous snapshot.Object) error {
+// The API server's code for built-in kinds is not available as a library. This file has the defaults that the planners
+// read, and the checks for common mistakes in Services, or for those that would mislead the planners.
+
+// setBuiltInDefaults fills in the fields of a built-in kind that the planners read.
+func (p *preview) setBuiltInDefaults(obj snapshot.Object) {
 	switch obj := obj.(type) {
 	case *corev1.Namespace:
 		metav1.SetMetaDataLabel(&obj.ObjectMeta, corev1.LabelMetadataName, obj.Name)
 	case *corev1.Service:
-		if err := checkEnums(&obj.Spec); err != nil {
-			return rejection{err}
+		spec := &obj.Spec
+		spec.Type = cmp.Or(spec.Type, corev1.ServiceTypeClusterIP)
+		if spec.Type != corev1.ServiceTypeLoadBalancer {
+			return
 		}
-		if obj.Spec.Type != corev1.ServiceTypeLoadBalancer {
-			return nil
+		spec.ExternalTrafficPolicy = cmp.Or(spec.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyCluster)
+		for i := range spec.Ports {
+			spec.Ports[i].Protocol = cmp.Or(spec.Ports[i].Protocol, corev1.ProtocolTCP)
 		}
-		previous, _ := previous.(*corev1.Service)
-		if err := checkLoadBalancer(obj, previous); err != nil {
-			return rejection{err}
+		p.setClusterIPs(spec)
+	}
+}
+
+// keepAssignedFields adds to the manifest of a Service the fields that the API server keeps if an update omits them.
+func keepAssignedFields(manifest, stored map[string]any) {
+	ensureMap(manifest, "spec")
+	spec, isMap := manifest["spec"].(map[string]any)
+	if !isMap {
+		return
+	}
+	for _, name := range []string{"clusterIP", "clusterIPs", "ipFamilyPolicy", "healthCheckNodePort"} {
+		value, isAssigned, _ := unstructured.NestedFieldCopy(stored, "spec", name)
+		if isAssigned && (spec[name] == nil || spec[name] == "") {
+			spec[name] = value
 		}
-		p.setClusterIPs(&obj.Spec)
+	}
+}
+
+// checkService returns why the API server would reject a Service. previous may be nil. The ports are checked only if
+// they are from the manifest, because stored ones are stripped.
+func checkService(svc, previous *corev1.Service, setsPorts bool) error {
+	errs := checkEnums(&svc.Spec)
+	if setsPorts {
+		errs = append(errs, checkPorts(svc.Spec.Ports)...)
+	}
+	if previous != nil && svc.Spec.Type != corev1.ServiceTypeExternalName {
+		errs = append(errs, checkClusterIP(&svc.Spec, previous.Spec.ClusterIPs)...)
+	}
+	if len(errs) > 0 || svc.Spec.Type != corev1.ServiceTypeLoadBalancer {
+		return oneLine(errs)
+	}
+	return checkLoadBalancer(svc, previous)
+}
+
+func checkPorts(ports []corev1.ServicePort) (errs field.ErrorList) {
+	names := sets.New[string]()
+	numbers := sets.New[string]()
+	for i, port := range ports {
+		path := field.NewPath("spec", "ports").Index(i)
+		for _, problem := range validation.IsValidPortNum(int(port.Port)) {
+			errs = append(errs, field.Invalid(path.Child("port"), port.Port, problem))
+		}
+		number := fmt.Sprintf("%d/%s", port.Port, cmp.Or(port.Protocol, corev1.ProtocolTCP))
+		switch {
+		case numbers.Has(number):
+			errs = append(errs, field.Duplicate(path, number))
+		case port.Name == "" && len(ports) > 1:
+			errs = append(errs, field.Required(path.Child("name"), "the Service has several ports"))
+		case names.Has(port.Name):
+			errs = append(errs, field.Duplicate(path.Child("name"), port.Name))
+		}
+		names.Insert(port.Name)
+		numbers.Insert(number)
+	}
+	return errs
+}
+
+// checkClusterIP rejects a change of the primary ClusterIP, or of its family.
+func checkClusterIP(spec *corev1.ServiceSpec, assigned []string) field.ErrorList {
+	const immutable = "cannot be changed: recreate the Service"
+	path := field.NewPath("spec")
+	switch {
+	case len(assigned) == 0:
+		return nil
+	case spec.ClusterIP != "" && spec.ClusterIP != assigned[0]:
+		return field.ErrorList{field.Invalid(path.Child("clusterIP"), spec.ClusterIP, immutable)}
+	case assigned[0] != corev1.ClusterIPNone && len(spec.IPFamilies) > 0 && spec.IPFamilies[0] != familyOf(assigned[0]):
+		return field.ErrorList{field.Invalid(path.Child("ipFamilies").Index(0), spec.IPFamilies[0], immutable)}
 	}
 	return nil
 }
 
 // checkEnums rejects misspelt values, which the planners would take for another value.
-func checkEnums(spec *corev1.ServiceSpec) error {
+func checkEnums(spec *corev1.ServiceSpec) field.ErrorList {
 	path := field.NewPath("spec")
 	errs := slices.Concat(
 		checkEnum(path.Child("type"), spec.Type, corev1.ServiceTypeClusterIP, corev1.ServiceTypeExternalName,
@@ -57,7 +131,7 @@ func checkEnums(spec *corev1.ServiceSpec) error {
 		errs = append(errs, checkEnum(path.Child("ports").Index(i).Child("protocol"), port.Protocol,
 			corev1.ProtocolSCTP, corev1.ProtocolTCP, corev1.ProtocolUDP)...)
 	}
-	return errs.ToAggregate()
+	return errs
 }
 
 // checkEnum accepts one of the allowed values, or none.
@@ -73,7 +147,7 @@ func checkLoadBalancer(svc, previous *corev1.Service) error {
 	switch {
 	case len(svc.Spec.Ports) == 0:
 		return errors.New("spec.ports is required")
-	case svc.Spec.ClusterIP == corev1.ClusterIPNone:
+	case svc.Spec.ClusterIP == corev1.ClusterIPNone, slices.Contains(svc.Spec.ClusterIPs, corev1.ClusterIPNone):
 		return errors.New("spec.clusterIP must not be None in a LoadBalancer Service")
 	case wasLoadBalancer && !ptr.Equal(svc.Spec.LoadBalancerClass, previous.Spec.LoadBalancerClass):
 		return errors.New("spec.loadBalancerClass cannot be changed: recreate the Service")
@@ -83,7 +157,7 @@ func checkLoadBalancer(svc, previous *corev1.Service) error {
 
 // setClusterIPs gives a Service one ClusterIP for each of its families. The planners read only the family of a
 // ClusterIP, so a new one is the unspecified address.
-func (p *previewer) setClusterIPs(spec *corev1.ServiceSpec) {
+func (p *preview) setClusterIPs(spec *corev1.ServiceSpec) {
 	if len(spec.ClusterIPs) == 0 && spec.ClusterIP != "" {
 		spec.ClusterIPs = []string{spec.ClusterIP}
 	}
