@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -54,6 +55,18 @@ func SessionIDOf(obj *v1alpha1.BGPSession) SessionID {
 		Node: cmp.Or(obj.Status.Node, obj.Labels[api.LabelNode]),
 		Peer: bgp.SessionName(peer, obj.Status.Gateway),
 	}
+}
+
+// PeersWithoutGracefulRestart returns the BGPPeers with an established session that has not negotiated graceful
+// restart, sorted.
+func PeersWithoutGracefulRestart(sessions []*v1alpha1.BGPSession) (peers []string) {
+	for _, obj := range sessions {
+		if obj.Status.State == v1alpha1.SessionEstablished && obj.Status.GracefulRestartTime == nil {
+			peer, _ := bgp.SplitName(SessionIDOf(obj).Peer)
+			peers = append(peers, peer)
+		}
+	}
+	return sorted.Set(peers)
 }
 
 // failureOf returns the reason and message of a condition that is False. It returns the zero Reason if the condition

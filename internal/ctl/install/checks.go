@@ -18,9 +18,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -290,11 +292,13 @@ func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
 }
 
 // checkRestart warns about BGPPeers without graceful restart. Their routers drop a node's routes while its speaker
-// restarts, which can break established connections.
-func (inv *inventory) checkRestart() preflight.Result {
+// restarts, which can break established connections. The spec alone does not tell: the router may not support graceful
+// restart, and the running speakers may have another default.
+func (inv *inventory) checkRestart(sessions []*v1alpha1.BGPSession) preflight.Result {
+	notNegotiated := ctl.PeersWithoutGracefulRestart(sessions)
 	var unprotected []string
 	for _, peer := range inv.peers.Items {
-		if !snapshot.UsesGracefulRestart(&peer.Spec) {
+		if !snapshot.UsesGracefulRestart(&peer.Spec) || slices.Contains(notNegotiated, peer.Name) {
 			unprotected = append(unprotected, peer.Name)
 		}
 	}
@@ -303,9 +307,10 @@ func (inv *inventory) checkRestart() preflight.Result {
 	}
 	return preflight.Result{
 		Severity: preflight.Warning,
-		Message:  "graceful restart is disabled for BGPPeer " + preflight.List(unprotected),
+		Message:  "graceful restart is not in use for BGPPeer " + preflight.List(unprotected),
 		Fix: "Restarting the speakers breaks established connections, except TCP with connection handoff. " +
-			"To avoid that in future upgrades, set enableGracefulRestart: true in the BGPPeer.",
+			"To avoid that in future upgrades, set enableGracefulRestart: true in the BGPPeer, " +
+			"and enable graceful restart on the router.",
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
@@ -74,6 +75,13 @@ func TestChecks(t *testing.T) {
 	herald := &inventory{}
 	herald.daemonSets.Items = append(herald.daemonSets.Items, w.speaker)
 	tag := charts.Build{}.Tag()
+	tor := inventoryOf(t, "peer", "{metadata: {name: tor}, spec: {holdTime: 9s}}")
+	session := func(status string) (sessions []*v1alpha1.BGPSession) {
+		if err := yaml.UnmarshalStrict([]byte("[{status: {"+status+"}}]"), &sessions); err != nil {
+			t.Fatal(err)
+		}
+		return sessions
+	}
 	for i, tc := range []struct {
 		want string
 		got  preflight.Result
@@ -108,10 +116,14 @@ func TestChecks(t *testing.T) {
 		{"warning: not Ready: a", inventoryOf(t, "node", "{metadata: {name: a}, status: {conditions: [{type: Ready, status: Unknown}]}}").checkNodes(false)},
 		{"failed: label", excluded.checkNodes(false)},
 		{"ok: 1 of 1", excluded.checkNodes(true)},
-		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}, spec: {bfdProfile: fast}}").checkRestart()},
-		{"warning: BGPPeer", inventoryOf(t, "peer", "{spec: {enableGracefulRestart: false}}").checkRestart()},
-		{"ok: no BGPPeer", inventoryOf(t, "peer", "{metadata: {name: tor}}").checkRestart()},
-		{"ok: no BGPPeer", inventoryOf(t, "peer", "{spec: {enableGracefulRestart: true}}").checkRestart()},
+		{"warning: BGPPeer", inventoryOf(t, "peer", "{spec: {bfdProfile: fast}}").checkRestart(nil)},
+		{"warning: BGPPeer", inventoryOf(t, "peer", "{spec: {enableGracefulRestart: false}}").checkRestart(nil)},
+		{"ok: no BGPPeer", inventoryOf(t, "peer", "{metadata: {name: tor}}").checkRestart(nil)},
+		{"ok: no BGPPeer", inventoryOf(t, "peer", "{spec: {enableGracefulRestart: true}}").checkRestart(nil)},
+		{"warning: BGPPeer tor", tor.checkRestart(session("peer: tor, state: Established"))},
+		{"ok: no BGPPeer", tor.checkRestart(session("peer: tor, state: Established, gracefulRestartTime: 30s"))},
+		{"ok: no BGPPeer", tor.checkRestart(session("peer: tor, state: Active"))},
+		{"ok: no BGPPeer", tor.checkRestart(session("peer: deleted, state: Established"))},
 		{"ok: v0.0.1 to", checkVersions(w, "v0.0.1", tag)},
 		{"warning: downgrade", checkVersions(w, "v99.0.0", tag)},
 		{"warning: pin", checkVersions(w, tag, "v99.0.0")},

@@ -157,7 +157,7 @@ func (in *Installer) checkCluster(ctx context.Context, p *Plan) {
 	}
 	if p.upgrade {
 		in.report(versionCheck, checkVersions(p.workloads, p.installed.AppVersion, in.Build.Tag()))
-		in.report(bgpCheck, p.inventory.checkRestart())
+		in.report(bgpCheck, p.inventory.checkRestart(p.live.BGPSessions))
 	}
 	// Pools and IPs outlive a release, so a new installation can change them too.
 	if deletions := p.prediction.checkDeletions(); p.upgrade || deletions.Severity != preflight.Passed {
