@@ -115,14 +115,41 @@ func (d *differ) run(cmd *cobra.Command, args []string) (*diff.Report, error) {
 	case len(c.Denied) > 0:
 		return nil, cluster.DeniedError(c.Denied)
 	}
-	changes, err := manifest.NewPreviewer().Preview(cmd.Context(), c, objects, options)
+	return d.predict(cmd, c, objects, options)
+}
+
+// errHiddenValues is the result if only a value that the dump hides could harm a Service.
+var errHiddenValues = errors.New("the dump cannot show whether the files change a BGP password or a sharing key, " +
+	"which would harm a Service: run diff without --from")
+
+// predict prints and returns the report.
+func (d *differ) predict(
+	cmd *cobra.Command, c *cluster.State, objects []*unstructured.Unstructured, options manifest.Options,
+) (*diff.Report, error) {
+	previewer := manifest.NewPreviewer()
+	copies := make([]*unstructured.Unstructured, len(objects))
+	for i, obj := range objects {
+		copies[i] = obj.DeepCopy()
+	}
+	changes, err := previewer.Preview(cmd.Context(), c, copies, options)
 	if err != nil {
 		return nil, err
 	}
 	report := diff.Predict(c, changes)
 	c.Notes = append(c.Notes, report.Notes...)
 	printNotes(cmd, c)
-	return report, report.Print(cmd.OutOrStdout(), d.format)
+	if err := report.Print(cmd.OutOrStdout(), d.format); err != nil {
+		return nil, err
+	}
+	if !changes.HasHiddenValues || report.HasErrors() || report.HarmsServices() {
+		return report, nil
+	}
+	options.HiddenValuesChange = true
+	worstCase, err := previewer.Preview(cmd.Context(), c, objects, options)
+	if err == nil && diff.Predict(c, worstCase).HarmsServices() {
+		err = errHiddenValues
+	}
+	return report, err
 }
 
 func (d *differ) options() (options manifest.Options, err error) {

@@ -36,8 +36,9 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// hiddenInDump matches the notes on the secrets that a dump lacks.
-var hiddenInDump = regexp.MustCompile(`heraldctl: note: A dump hides .*\n`)
+// hiddenInDump matches the notes on the secrets that a dump lacks, and the error if they could matter.
+var hiddenInDump = regexp.MustCompile(
+	`heraldctl: note: A dump hides .*\n|heraldctl: the dump cannot show .*\n\[exit code 2]\n`)
 
 func runDiffFile(t *testing.T, file string) {
 	t.Helper()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/manifest"
 )
@@ -124,12 +125,23 @@ func Predict(c *cluster.State, changes *manifest.Changes) *Report {
 		return cmp.Compare(a.Change.rank(), b.Change.rank())
 	})
 
-	r.Notes = slices.Concat(changes.Notes, x.network.notes())
+	r.Notes = slices.Concat(changes.Notes, x.network.notes(), restartNotes(c, changes.Release))
 	if s.batched {
 		r.Notes = append(r.Notes, "There are many edits for a cluster of this size, "+
 			"so diff assumes that the controller sees some of them together.")
 	}
 	return r
+}
+
+// restartNotes warns about the sessions that a restart of the speakers would interrupt. A State does not have their Pod
+// template, so it is unknown whether the release changes it. release may be nil.
+func restartNotes(c *cluster.State, release *manifest.Release) []string {
+	peers := ctl.PeersWithoutGracefulRestart(c.BGPSessions)
+	if release == nil || release.Speaker == nil || len(peers) == 0 {
+		return nil
+	}
+	return []string{"diff cannot know whether the speakers restart. If they do, connections can break, " +
+		"because graceful restart is not in use for BGPPeer " + strings.Join(peers, ", ") + "."}
 }
 
 // comparison holds the state of the Services before and after the edits.

@@ -20,10 +20,12 @@ import (
 type Changes struct {
 	// Edits are those of the manifests, in order, followed by the deletions of pruning.
 	Edits []Edit
-	// Release is nil unless the manifests include Herald's controller. It takes effect after the Edits.
+	// Release is nil unless the manifests include Herald's controller or speakers. It takes effect after the Edits.
 	Release *Release
 	// Notes say what was assumed.
 	Notes []string
+	// HasHiddenValues means that the manifests set a password or a sharing key whose current value a dump hides.
+	HasHiddenValues bool
 }
 
 // All returns the edits of the manifests, and then those of the release.
@@ -70,6 +72,8 @@ type Options struct {
 	Prune bool
 	// FromDump means that the State was loaded from a dump.
 	FromDump bool
+	// HiddenValuesChange assumes that the manifests change the values that a dump hides, instead of keeping them.
+	HiddenValuesChange bool
 }
 
 // Previewer previews manifests. It keeps the schemas that it has compiled.

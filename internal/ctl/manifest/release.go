@@ -66,14 +66,15 @@ func isControllerDeployment(obj *unstructured.Unstructured) bool {
 
 // addRelease reads the flags of Herald's workloads, if they are among the manifests.
 func (p *preview) addRelease(ctx context.Context, manifests []*unstructured.Unstructured) error {
-	var speaker *corev1.PodSpec
-	drainOnCordon := p.state.DrainOnCordon
+	release := &Release{LBClass: p.state.LBClass, DrainOnCordon: p.state.DrainOnCordon, NoSpeakers: p.state.NoSpeakers}
 	var controller *unstructured.Unstructured
 	for _, obj := range manifests {
 		isOwn := obj.GetNamespace() == p.state.Namespace
 		if spec, args := podSpecOf(obj, "DaemonSet", api.ComponentSpeaker); spec != nil && isOwn {
-			speaker = spec
-			drainOnCordon = args.Bool("drain-on-cordon", false)
+			release.Speaker = spec
+			release.DrainOnCordon = args.Bool("drain-on-cordon", false)
+			release.IgnoreExcludeLB = args.Bool("ignore-exclude-lb", false)
+			p.changes.Release = release
 		}
 		switch {
 		case !isControllerDeployment(obj):
@@ -94,15 +95,11 @@ func (p *preview) addRelease(ctx context.Context, manifests []*unstructured.Unst
 	if err != nil {
 		return fmt.Errorf("read Deployment %s: %w", controller.GetName(), err)
 	}
-	class, _ := args.Value("lb-class")
-	p.changes.Release = &Release{
-		LBClass:         class,
-		IgnoreExcludeLB: args.Bool("ignore-exclude-lb", false),
-		DrainOnCordon:   drainOnCordon,
-		NoSpeakers:      args.Bool("no-speakers", false),
-		Speaker:         speaker,
-		Edits:           p.applyValues(ctx, values),
-	}
+	release.LBClass, _ = args.Value("lb-class")
+	release.IgnoreExcludeLB = args.Bool("ignore-exclude-lb", false)
+	release.NoSpeakers = args.Bool("no-speakers", false)
+	release.Edits = p.applyValues(ctx, values)
+	p.changes.Release = release
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
@@ -24,8 +25,9 @@ func (p *preview) redactPassword(manifest *unstructured.Unstructured, stored *v1
 	digest, isKnown := p.state.Passwords[stored.Name]
 	if !isKnown {
 		p.note("A dump hides BGP passwords, so diff assumes that existing BGPPeers keep theirs.")
+		p.changes.HasHiddenValues = true
 	}
-	if !isKnown || digest == cluster.DigestOf(password) {
+	if (!isKnown && !p.HiddenValuesChange) || digest == cluster.DigestOf(password) {
 		manifest.Object["spec"].(map[string]any)["password"] = cluster.RedactedPassword
 	}
 }
@@ -52,7 +54,10 @@ func (p *preview) aliasSharingKeys(objects []*unstructured.Unstructured) {
 	}
 	var sharing []*unstructured.Unstructured
 	aliases := map[string]string{}
-	taken := map[string]bool{}
+	unavailable := sets.New[string]()
+	if p.HiddenValuesChange { // a new key matters to the Services that keep the old one
+		unavailable = p.aliasesOutside(objects)
+	}
 	for _, obj := range objects {
 		key, _ := sharingKey(obj)
 		if key == "" || obj.GroupVersionKind() != services {
@@ -63,17 +68,33 @@ func (p *preview) aliasSharingKeys(objects []*unstructured.Unstructured) {
 		if dumped == nil || aliases[key] != "" {
 			continue
 		}
-		if alias, _ := sharingKey(dumped); !taken[alias] {
+		if alias, _ := sharingKey(dumped); !unavailable.Has(alias) {
 			aliases[key] = alias
-			taken[alias] = true
+			unavailable.Insert(alias)
 		}
 	}
 	for _, obj := range sharing {
 		p.note("A dump hides sharing keys, so diff assumes that existing Services keep theirs.")
+		p.changes.HasHiddenValues = true
 		if key, annotation := sharingKey(obj); aliases[key] != "" {
 			annotations := obj.GetAnnotations()
 			annotations[annotation] = aliases[key]
 			obj.SetAnnotations(annotations)
 		}
 	}
+}
+
+// aliasesOutside returns the aliases of the dumped Services that are not among the manifests.
+func (p *preview) aliasesOutside(manifests []*unstructured.Unstructured) sets.Set[string] {
+	listed := sets.New[cluster.ObjectID]()
+	for _, obj := range manifests {
+		listed.Insert(cluster.IDOf(obj.GetKind(), obj))
+	}
+	aliases := sets.New[string]()
+	for _, svc := range p.state.Services {
+		if alias, _ := snapshot.SharingKey(svc); !listed.Has(cluster.IDOf(cluster.KindService, svc)) {
+			aliases.Insert(alias)
+		}
+	}
+	return aliases
 }
