@@ -445,7 +445,7 @@ func (c *servingCluster) traffic() string {
 			fmt.Fprintln(&out, node.Name, "group", g.Addresses, g.Candidates)
 		}
 		for _, s := range bgp.Plan(&snap, node.Name, plan.BGP, in).Sessions {
-			routes, err := json.Marshal(s.Routes)
+			routes, err := json.Marshal(slices.Collect(s.Routes.Values()))
 			c.must(err)
 			fmt.Fprintln(&out, node.Name, "session", s.Key, string(s.Key.Password), string(routes))
 		}

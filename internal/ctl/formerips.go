@@ -29,7 +29,8 @@ func (v *View) FormerIPHints() map[model.ServiceKey]string {
 	ways := map[model.ServiceKey]wayBack{}
 	for _, former := range v.Snapshot.Remembered {
 		svc, exists := v.Service(former.Key)
-		if !exists || !former.Displaced || len(svc.Request.Addresses) > 0 { // a Service that requests IPs has chosen them
+		// A Service that requests IPs has chosen them.
+		if !exists || !former.Displaced || len(svc.Request.Addresses) > 0 {
 			continue
 		}
 		former.Addresses = former.Lost()

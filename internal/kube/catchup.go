@@ -50,8 +50,8 @@ func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
 // catchUp is CatchUp for one kind, in one namespace or in all.
 //
 // Comparing resource versions is not enough. The list's version advances with writes to any kind, so a cache that is up
-// to date may never reach it. And after a restore, a cache that is out of date may be far beyond it. So catchUp compares
-// the objects.
+// to date may never reach it. And after a restore, a cache that is out of date may be far beyond it. So catchUp
+// compares the objects.
 func (c *Cache) catchUp(ctx context.Context, kind *cachedKind, namespace string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout) // for the list, and for the events
 	defer cancel()

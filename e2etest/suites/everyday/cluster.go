@@ -112,12 +112,13 @@ func cordon(t *trial) {
 	t.change("cp", "kubectl cordon "+t.owner(), "kubectl uncordon "+t.owner())
 }
 
-// taint: the owner gets taints that do not mean that it is leaving. The autoscaler sets the second one on a node that it
-// might remove later.
+// taint: the owner gets taints that do not mean that it is leaving. The autoscaler sets the second one on a node that
+// it might remove later.
 func taint(t *trial) {
 	t.serve()
 	command := "kubectl taint node " + t.owner() + " "
-	for _, key := range []string{"example.com/gpu:NoSchedule", "DeletionCandidateOfClusterAutoscaler:PreferNoSchedule"} {
+	taints := []string{"example.com/gpu:NoSchedule", "DeletionCandidateOfClusterAutoscaler:PreferNoSchedule"}
+	for _, key := range taints {
 		t.change("cp", command+key, command+key+"-")
 	}
 }

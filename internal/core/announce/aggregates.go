@@ -28,21 +28,13 @@ func (r *Result) findRivals() {
 	if !r.hasAggregates() {
 		return
 	}
-	members := map[netip.Prefix][]advertisedVIP{}
-	var local []netip.Addr
-	for ip := range r.users { // the order does not affect the result
-		for _, ad := range r.bgpAdsFor(ip, nil) {
-			if prefix := r.snapshot.BGPAdvertisements[ad].Aggregate(ip); !prefix.IsSingleIP() {
-				members[prefix] = append(members[prefix], advertisedVIP{ip: ip, ad: ad})
-			}
-		}
-		if r.placingAt(ip) != nil {
-			local = append(local, ip)
-		}
-	}
+	members := r.aggregateMembers()
 	r.rivalBits = map[netip.Addr]int{}
 	cached := map[netip.Prefix]advertisers{}
-	for _, ip := range local {
+	for ip := range r.users { // the order does not affect the result
+		if r.placingAt(ip) == nil {
+			continue
+		}
 		widest := r.widestRoute(ip)
 		for i := range r.snapshot.BGPAdvertisements {
 			prefix := r.snapshot.BGPAdvertisements[i].Aggregate(ip)
@@ -57,6 +49,19 @@ func (r *Result) findRivals() {
 			}
 		}
 	}
+}
+
+// aggregateMembers returns the VIPs for which each aggregate is advertised, in any order.
+func (r *Result) aggregateMembers() map[netip.Prefix][]advertisedVIP {
+	members := map[netip.Prefix][]advertisedVIP{}
+	for ip := range r.users {
+		for _, ad := range r.bgpAdsFor(ip, nil) {
+			if prefix := r.snapshot.BGPAdvertisements[ad].Aggregate(ip); !prefix.IsSingleIP() {
+				members[prefix] = append(members[prefix], advertisedVIP{ip: ip, ad: ad})
+			}
+		}
+	}
+	return members
 }
 
 // widestRoute returns the length of the shortest prefix that is advertised for an IP.
@@ -145,8 +150,8 @@ func (r *Result) aggregatesOf(svc *model.Service) (prefixes []netip.Prefix) {
 	return prefixes
 }
 
-// aggregateNeighbors returns the IPs in the aggregates of some Services, for each aggregate that has a Local Service and
-// is new to the extent. Only the routes of Self depend on rivals, so a plan without Self has no neighbors.
+// aggregateNeighbors returns the IPs in the aggregates of some Services, for each aggregate that has a Local Service
+// and is new to the extent. Only the routes of Self depend on rivals, so a plan without Self has no neighbors.
 func (u *Units) aggregateNeighbors(e *extent, services []*model.Service) (neighbors []netip.Addr) {
 	if u.Self == "" || !u.base.hasAggregates() {
 		return nil

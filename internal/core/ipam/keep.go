@@ -20,8 +20,8 @@ const headless = "the Service has no ClusterIP"
 //
 // The Service that caused the conflict loses, regardless of its age. For example, a and b share an IP, and the owner of
 // a adds a port that b already uses. Service a now counts as edited and loses the IP, even if it is older. Otherwise
-// one tenant could evict another by editing their own Service. If b is edited too while a is waiting to lose the IP, the
-// conflict is still the fault of a.
+// one tenant could evict another by editing their own Service. If b is edited too while a is waiting to lose the IP,
+// the conflict is still the fault of a.
 type precedence int
 
 const (

@@ -45,6 +45,7 @@ func (b *guardedBody) Read(p []byte) (int, error) {
 	return b.ReadCloser.Read(p)
 }
 
+// Close implements io.Closer.
 func (b *guardedBody) Close() error {
 	defer b.release()
 	return b.ReadCloser.Close()

@@ -119,5 +119,6 @@ func (s *stream) nextYAML() ([]byte, error) {
 
 // newJSONDecoder returns a decoder that accepts what encoding/json does. With a Buffer, it does not copy the text.
 func newJSONDecoder(text []byte) *jsontext.Decoder {
-	return jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	return jsontext.NewDecoder(bytes.NewBuffer(text),
+		jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }

@@ -27,7 +27,8 @@ func (u *usage) convertYAML(document []byte) ([]byte, error) {
 	}
 	converted, err := u.convertInPieces(document)
 	if err != nil && !errors.Is(err, ErrLimit) {
-		return nil, fmt.Errorf("convert a document of more than %d MiB one list item at a time: %w", maxPieceSize>>20, err)
+		return nil, fmt.Errorf("convert a document of more than %d MiB one list item at a time: %w",
+			maxPieceSize>>20, err)
 	}
 	return converted, err
 }

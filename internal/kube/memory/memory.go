@@ -54,7 +54,8 @@ func New(window time.Duration, store Store) *Memory {
 	return &Memory{window: window, store: store}
 }
 
-// Track notes which Services were deleted or have got an IP since the previous call, and returns all that is remembered.
+// Track notes which Services were deleted or have got an IP since the previous call, and returns all that is
+// remembered.
 func (m *Memory) Track(services snapshot.Table[*corev1.Service], now time.Time) model.Memos {
 	if m.window <= 0 {
 		return model.Memos{}
@@ -150,8 +151,8 @@ func (m *Memory) add(memo model.Remembered, now time.Time) {
 	m.put(&memo)
 }
 
-// Follow notes the IPs that a plan takes from Services, except from those whose revocations are held back. Call it after
-// Track and before the plan is applied, so that the memos are stored before the IPs are revoked.
+// Follow notes the IPs that a plan takes from Services, except from those whose revocations are held back. Call it
+// after Track and before the plan is applied, so that the memos are stored before the IPs are revoked.
 func (m *Memory) Follow(services []model.Service, plan *ipam.Result, held sets.Set[model.ServiceKey], now time.Time) {
 	clearsIPs := func(d ipam.Decision) bool { return len(d.Cleared) > 0 }
 	if m.window <= 0 || !slices.ContainsFunc(plan.Services, clearsIPs) {
@@ -192,8 +193,8 @@ func (m *Memory) addDeleted(svc *corev1.Service, now time.Time) {
 	}
 }
 
-// dropObsolete updates the memo of a Service that has got IPs. before is nil if the Service is new to this leader. An IP
-// that it has then stays in the memo, because the previous leader's revocation may still be in flight.
+// dropObsolete updates the memo of a Service that has got IPs. before is nil if the Service is new to this leader. An
+// IP that it has then stays in the memo, because the previous leader's revocation may still be in flight.
 func (m *Memory) dropObsolete(before, after *corev1.Service) {
 	earlier := m.memos.Get(snapshot.NameOf(after))
 	if earlier == nil {

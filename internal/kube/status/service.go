@@ -56,8 +56,8 @@ func serviceWrites(changes []change, now time.Time) []Write {
 	return append(revoking, others...)
 }
 
-// isProvisional reports whether a decision revokes IPs for a cause that must be confirmed. That is any cause, unless the
-// Service gets what it has asked for, or intercepts another's traffic.
+// isProvisional reports whether a decision revokes IPs for a cause that must be confirmed. That is any cause, unless
+// the Service gets what it has asked for, or intercepts another's traffic.
 func isProvisional(d *ipam.Decision) bool {
 	urgent := slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return c.Urgent })
 	return len(d.Cleared) > 0 && !urgent && !isAsRequested(d)
