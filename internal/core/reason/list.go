@@ -484,7 +484,7 @@ func nodeReasons() []Info {
 			Code: NodeLeaving, Subject: Node, Good: true,
 			Meaning: "Kubernetes reports that the node is leaving, so it gets only the traffic that no other " +
 				"node can take.",
-			Fix:     "After maintenance, remove the taint or condition, or uncordon the node.",
+			Fix: "After maintenance, remove the taint or condition, or uncordon the node.",
 		},
 		{
 			Code: NodeMisspelt, Subject: Node, Good: true,
