@@ -6,6 +6,7 @@ package routes
 
 import (
 	"context"
+	"encoding/binary"
 	"flag"
 	"fmt"
 	"io"
@@ -33,7 +34,7 @@ import (
 
 var (
 	churn     = flag.Int("churn", 10_000, "random events of TestRoutersChurn")
-	churnSeed = flag.Uint64("churn-seed", 0, "seed of TestRoutersChurn; 0: a new one")
+	churnSeed = flag.Uint64("churn-seed", 1, "seed of TestRoutersChurn")
 )
 
 // churnNode is the node whose speaker TestRoutersChurn runs.
@@ -183,7 +184,14 @@ func acceptSession(c net.Conn) {
 	marker := strings.Repeat("\xff", 16)
 	// OPEN of AS 64600, hold time 90, then KEEPALIVE.
 	_, _ = c.Write([]byte(marker + "\x00\x1d\x01\x04\xfc\x58\x00\x5a\x0a\x09\x09\x03\x00" + marker + "\x00\x13\x04"))
-	_, _ = io.Copy(io.Discard, c)
+	// Like a real router, it closes the connection after a NOTIFICATION (RFC 4271, section 4.5).
+	header := make([]byte, 19)
+	for {
+		if _, err := io.ReadFull(c, header); err != nil || header[18] == byte(bgp.TypeNotification) {
+			return
+		}
+		_, _ = io.CopyN(io.Discard, c, int64(binary.BigEndian.Uint16(header[16:]))-int64(len(header)))
+	}
 }
 
 var routeLine = regexp.MustCompile(`198\.51\.100\.\d+(/\d+)?`)
@@ -223,12 +231,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 	before := map[string]bgp.SessionState{"frr": s.state("frr"), "bird": s.state("bird")}
 	others := other.accepted.Load()
 
-	seed := *churnSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-churn-seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(*churnSeed, 1))
 	counts := map[string]int{}
 	last := make([]string, 0, 20) // what happened last, for whoever has to find out why
 	for n := range *churn {

@@ -150,28 +150,36 @@ func (r *Result) aggregatesOf(svc *model.Service) (prefixes []netip.Prefix) {
 	return prefixes
 }
 
+// dependsOnAggregates reports whether aggregates can connect Services. Only the routes of Self depend on rivals.
+func (u *Units) dependsOnAggregates() bool { return u.Self != "" && u.base.hasAggregates() }
+
 // aggregateNeighbors returns the IPs in the aggregates of some Services, for each aggregate that has a Local Service
-// and is new to the extent. Only the routes of Self depend on rivals, so a plan without Self has no neighbors.
+// and is new to the extent.
 func (u *Units) aggregateNeighbors(e *extent, services []*model.Service) (neighbors []netip.Addr) {
-	if u.Self == "" || !u.base.hasAggregates() {
+	if !u.dependsOnAggregates() {
 		return nil
 	}
-	isLocal := func(svc *model.Service) bool { return svc.Local }
-	hasLocal := func(ip netip.Addr) bool { return slices.ContainsFunc(u.ServicesAt(ip), isLocal) }
 	for _, svc := range services {
 		for _, prefix := range u.base.aggregatesOf(svc) {
 			included, seen := e.aggregates[prefix]
 			if included || (seen && !svc.Local) {
 				continue
 			}
-			ips := u.ipsIn(prefix)
-			e.aggregates[prefix] = svc.Local || slices.ContainsFunc(ips, hasLocal)
+			e.aggregates[prefix] = svc.Local || u.hasLocalIn(prefix)
 			if e.aggregates[prefix] {
-				neighbors = append(neighbors, ips...)
+				neighbors = append(neighbors, u.ipsIn(prefix)...)
 			}
 		}
 	}
 	return neighbors
+}
+
+// hasLocalIn reports whether a Local Service has an IP within a prefix.
+func (u *Units) hasLocalIn(prefix netip.Prefix) bool {
+	for ip := range u.localIPs.From(prefix.Addr()) {
+		return prefix.Contains(ip)
+	}
+	return false
 }
 
 // ipsIn returns the IPs of Services within a prefix.
