@@ -37,6 +37,7 @@ one that VIPs depend on. Carrying the value over instead would make the manifest
 {{- range $omitted }}
 {{- $message = printf "%s  --set-json '%s'\n" $message .change }}
 {{- end }}
+{{- $message = print $message "Helm rejects these flags while your file has an empty parent key, such as \"speaker:\". Remove that first.\n" }}
 {{- fail $message }}
 {{- end }}
 {{- end }}
