@@ -89,7 +89,7 @@ func checkLine(argv []string, a *txtar.Archive) string {
 	}
 	name := argv[0]
 	args := argv[1:]
-	builtIn := []string{"stdout", "stderr", "env", "cmp", "grep", "exec", "cp", "skip", "symlink", "exists"}
+	builtIn := []string{"stdout", "stderr", "env", "cmp", "grep", "exec", "cp", "rm", "skip", "symlink", "exists"}
 	if slices.Contains(builtIn, name) || name == "!" {
 		return ""
 	}
