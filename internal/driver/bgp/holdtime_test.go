@@ -96,15 +96,13 @@ func awaitKeepalives(t *testing.T, d *bgpdriver.Driver, n uint64) {
 func TestDefaultHoldTime(t *testing.T) {
 	t.Parallel()
 	for i, tt := range []struct {
-		name   string
-		start  routerStarter
-		outage time.Duration // from the first lost KEEPALIVE
+		name  string
+		start routerStarter
 	}{
-		{"FRR", frrWith(""), 4 * time.Second},
-		// BIRD shortens its hold timer at random to as little as 6.75 s, which TCP's retransmission after 6.6 s misses.
-		{"BIRD", plainBIRD, 2 * time.Second},
-		{implementations[0].name, implementations[0].plain, 4 * time.Second},
-		{implementations[1].name, implementations[1].plain, 4 * time.Second},
+		{"FRR", frrWith("")},
+		{"BIRD", plainBIRD},
+		{implementations[0].name, implementations[0].plain},
+		{implementations[1].name, implementations[1].plain},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -123,7 +121,7 @@ func TestDefaultHoldTime(t *testing.T) {
 			awaitKeepalives(t, d, 1) // so that none is lost before disconnect returns
 			reconnect := w.disconnect(t)
 			awaitKeepalives(t, d, 1)
-			time.Sleep(tt.outage)
+			time.Sleep(4 * time.Second) // the length of the outage, from the first lost KEEPALIVE
 			reconnect()
 			awaitKeepalives(t, d, 4)
 
