@@ -43,7 +43,7 @@ import (
 
 var (
 	diffSeed      = flag.Uint64("diff-seed", 1, "the seed of the first history in TestDiffPredictsController")
-	diffHistories = flag.Uint64("diff-histories", 10, "the number of histories in TestDiffPredictsController")
+	diffHistories = flag.Uint64("diff-histories", 20, "the number of histories in TestDiffPredictsController")
 )
 
 // TestDiffPredictsController merges random pull requests into a repository, which a GitOps tool applies to a cluster

@@ -110,11 +110,12 @@ func (o *oracle) wasOvertaken(s svc, a netip.Addr, earlier ...map[string]svc) bo
 
 func TestModelDetectsMissingUndo(t *testing.T) {
 	t.Parallel()
-	_, bad := findFailure(mutations{forgetDisplaced: true}, 1, 500, coverage{})
-	if bad == nil {
-		t.Fatal("all histories pass, although displaced Services are not remembered")
+	// Some histories fail earlier, because a newcomer gets an IP that should rest.
+	for seed := range uint64(500) {
+		_, bad := findFailure(mutations{forgetDisplaced: true}, 1+seed, 1, coverage{})
+		if bad != nil && strings.Contains(bad.err.Error(), "the undo leaves") {
+			return
+		}
 	}
-	if text := bad.err.Error(); !strings.Contains(text, "the undo leaves") && !strings.Contains(text, "may need back") {
-		t.Errorf("failed for another reason: %v", bad.err)
-	}
+	t.Error("no undo fails, although displaced Services are not remembered")
 }

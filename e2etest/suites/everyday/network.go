@@ -5,7 +5,6 @@
 package everyday
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,37 +42,10 @@ func longNodePause(t *trial) {
 	t.pause(t.bystander(), 4*time.Second)
 }
 
-// routerStall: the router's BGP daemon gets no CPU time for longer than the hold time. Its kernel keeps forwarding. A
-// node that gives up its session counts as having lost its paths. The observation ends before the daemon continues,
-// because chance decides whether FRR first reads the waiting KEEPALIVEs, or first lets its own hold timers expire.
+// routerStall: the router's BGP daemon gets no CPU time for longer than the hold time. Its kernel keeps forwarding.
 func routerStall(t *trial) {
 	t.serve()
-	before := t.bgpConnections()
-	t.signal(router, "bgpd", "STOP")
-	t.cleanup(func() {
-		t.signal(router, "bgpd", "CONT")
-		t.sleep(warmUpTime) // for FRR to handle its timers before the next event
-	})
-	t.sleep(15 * time.Second)
-	after := t.bgpConnections()
-	for _, connection := range before {
-		if !slices.Contains(after, connection) {
-			t.charge(lostPaths, len(bgpVIPs()))
-		}
-	}
-}
-
-// bgpConnections returns the remote ends of the router's BGP connections.
-func (t *trial) bgpConnections() (remotes []string) {
-	t.await(func() error {
-		out, err := t.lab.Exec(t.ctx, router, "sh", "-c", "ss -Hnt state established sport = :179 | awk '{print $4}'")
-		remotes = strings.Fields(string(out))
-		if err == nil && len(remotes) == 0 {
-			return errors.New("the router has no BGP connections")
-		}
-		return err
-	})
-	return remotes
+	t.stall(router, "bgpd", 15*time.Second)
 }
 
 // ownerPause: the owner pauses for less than the dead interval.
