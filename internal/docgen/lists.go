@@ -69,22 +69,34 @@ func permissions() (string, error) {
 	// The role, the scope, the resource, the names of objects if there are any, and the verbs.
 	rule := regexp.MustCompile(`^(\S+) +(everywhere|own namespace) +(\S+) +(?:(\S*[.-]\S*) +)?([a-z ]+)\n$`)
 	scopes := map[string]string{"everywhere": "cluster", "own namespace": "Herald's namespace"}
-	var b strings.Builder
-	var role string
+	var grants []grant
+	resources := map[grant][]string{}
 	for line := range strings.Lines(strings.ReplaceAll(string(text), "rel-herald", "herald")) {
 		m := rule.FindStringSubmatch(line)
 		if m == nil {
 			return "", fmt.Errorf("rbac.txt: cannot read %q", line)
 		}
-		if m[1] != role {
-			role = m[1]
-			fmt.Fprintf(&b, "\n### %s\n\n| Resource | Scope | Verbs |\n|---|---|---|\n", role)
+		g := grant{role: m[1], scope: scopes[m[2]], names: m[4], verbs: m[5]}
+		if resources[g] == nil {
+			grants = append(grants, g)
 		}
-		resource := code(m[3])
-		if m[4] != "" {
-			resource += ", only " + strings.ReplaceAll(code(m[4]), ",", "`, `")
+		resources[g] = append(resources[g], code(m[3]))
+	}
+	var b strings.Builder
+	var role string
+	for _, g := range grants {
+		if g.role != role {
+			role = g.role
+			fmt.Fprintf(&b, "\n## %s\n\n| Resources | Scope | Verbs |\n|---|---|---|\n", role)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", resource, scopes[m[2]], strings.ReplaceAll(m[5], " ", ", "))
+		cell := strings.Join(resources[g], ", ")
+		if g.names != "" {
+			cell += ", only " + strings.ReplaceAll(code(g.names), ",", "`, `")
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", cell, g.scope, strings.ReplaceAll(g.verbs, " ", ", "))
 	}
 	return b.String(), nil
 }
+
+// grant is what a role may do. The resources with the same grant share a row in the table of permissions.
+type grant struct{ role, scope, names, verbs string }

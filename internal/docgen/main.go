@@ -58,7 +58,7 @@ func sourcePages() []page {
 		{"docs/reference/api.md", kinds},
 		{"docs/reference/reasons.md", func() (string, error) { return reasons(), nil }},
 		{"docs/reference/metrics.md", func() (string, error) { return metrics(), nil }},
-		{"docs/security.md", permissions},
+		{"docs/reference/rbac.md", permissions},
 	}
 }
 

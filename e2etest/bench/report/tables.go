@@ -3,25 +3,19 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-const (
-	notMeasured = "not measured"
-	// kube-vip is measured outside make bench, as docs/benchmarks.md describes.
-	kubeVIPTitle = "kube-vip 1.2.3"
-)
+const notMeasured = "not measured"
 
 // row describes how a metric is presented.
 type row struct {
 	title    string
 	decimals int
 	unit     string
-	kubeVIP  string
 }
 
 // newServiceCost is the figure of the growth benchmark that the summary shows.
@@ -32,26 +26,26 @@ func (m Metric) row() row {
 		return row{title: "Speaker CPU time for the 4,001st Service", decimals: 1, unit: " ms"}
 	}
 	return map[Metric]row{
-		NodeFailure:        {"Outage when a node dies", 1, " s", "17 to 20 s"},
-		PodFailure:         {"Errors when half of the Pods die with it", 1, " s", "52 s"},
-		NodeHang:           {"Outage when a node hangs", 1, " s", ""},
-		L2Rollout:          {"L2 connections broken by a rolling restart", 0, " of 12", "0 or 12 of 12"},
-		BGPRollout:         {"BGP connections broken by a rolling restart", 0, " of 100", ""},
-		BGPNodeAdded:       {"BGP connections broken by adding a node", 0, " of 100", ""},
-		BGPGracefulRollout: {"The same with graceful restart", 0, " of 100", ""},
-		BGPNodeCPU:         {"Idle CPU per node with BGP, in millicores", 1, "", ""},
-		BGPNodeMemory:      {"Idle memory per node with BGP", 0, " MB", ""},
-		BGPNodeProcesses:   {"Daemons per node with BGP", 0, "", ""},
-		BGPNodeFailure:     {"A dead node's route is removed", 1, " s", ""},
-		BGPPodFailure:      {"Errors when half of the Pods die with it", 1, " s", ""},
-		BFDFailure:         {"A dead node's route is removed, with BFD", 2, " s", ""},
-		BFDRecovery:        {"Its route is back after its link", 1, " s", ""},
-		SpeakerCPU:         {"Idle speaker CPU, in millicores", 1, "", ""},
-		SpeakerMemory:      {"Idle speaker memory", 0, " MB", ""},
-		ControllerCPU:      {"Idle controller CPU, in millicores", 1, "", ""},
-		ControllerMemory:   {"Idle controller memory", 0, " MB", ""},
-		ColdStart:          {"Cold start of 60 speakers", 0, " s", ""},
-		ColdStartOwners:    {"Nodes that own a VIP afterwards", 0, " of 60", ""},
+		NodeFailure:        {"Outage when a node dies", 1, " s"},
+		PodFailure:         {"Errors when half of the Pods die with it", 1, " s"},
+		NodeHang:           {"Outage when a node hangs", 1, " s"},
+		L2Rollout:          {"L2 connections broken by a rolling restart", 0, " of 12"},
+		BGPRollout:         {"BGP connections broken by a rolling restart", 0, " of 100"},
+		BGPNodeAdded:       {"BGP connections broken by adding a node", 0, " of 100"},
+		BGPGracefulRollout: {"The same with graceful restart", 0, " of 100"},
+		BGPNodeCPU:         {"Idle CPU per node with BGP, in millicores", 1, ""},
+		BGPNodeMemory:      {"Idle memory per node with BGP", 0, " MB"},
+		BGPNodeProcesses:   {"Daemons per node with BGP", 0, ""},
+		BGPNodeFailure:     {"A dead node's route is removed", 1, " s"},
+		BGPPodFailure:      {"Errors when half of the Pods die with it", 1, " s"},
+		BFDFailure:         {"A dead node's route is removed, with BFD", 2, " s"},
+		BFDRecovery:        {"Its route is back after its link", 1, " s"},
+		SpeakerCPU:         {"Idle speaker CPU, in millicores", 1, ""},
+		SpeakerMemory:      {"Idle speaker memory", 0, " MB"},
+		ControllerCPU:      {"Idle controller CPU, in millicores", 1, ""},
+		ControllerMemory:   {"Idle controller memory", 0, " MB"},
+		ColdStart:          {"Cold start of 60 speakers", 0, " s"},
+		ColdStartOwners:    {"Nodes that own a VIP afterwards", 0, " of 60"},
 
 		// The tables in scale.go and heraldctl.go have their own titles.
 		speakerTime:     {decimals: 1, unit: " ms"},
@@ -94,19 +88,17 @@ func (r Result) figureWithRange() string {
 	return fmt.Sprintf("%s (%s to %s, n=%d)", r.figure(), lowest, highest, len(r.Samples))
 }
 
-// summary returns a table of medians that includes kube-vip. MetalLB has one column, which shows
-// its default mode wherever that was measured.
+// summary returns a table of medians. MetalLB has one column, which shows its default mode wherever that was measured.
 func (rs Results) summary(metrics ...Metric) string {
 	herald := []Setup{Default, Fast}
-	table := [][]string{append(header(herald), metalLBTitle+" (mode)", kubeVIPTitle)}
+	table := [][]string{append(header(herald), metalLBTitle+" (mode)")}
 	for _, m := range metrics {
 		r, measured := rs.find(m, FRRK8s)
 		if !measured {
 			r, _ = rs.find(m, MetalLB)
 		}
 		metalLB := fmt.Sprintf("%s (%s)", r.figure(), r.Setup.mode())
-		kubeVIP := cmp.Or(m.row().kubeVIP, notMeasured)
-		table = append(table, append(rs.cells(m, herald, Result.figure), metalLB, kubeVIP))
+		table = append(table, append(rs.cells(m, herald, Result.figure), metalLB))
 	}
 	return markdown(table)
 }
