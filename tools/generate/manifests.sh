@@ -10,11 +10,29 @@ cd "$(dirname "$0")/../.."
 	grep -v '^ *#\|^$' charts/herald/values.yaml
 } >charts/herald/files/defaults.yaml
 
-out=config/manifests/herald.yaml
-{
+render() {
 	echo "# Generated from charts/herald by make generate; do not edit."
-	bin/helm template herald charts/herald --namespace metallb-system --set crds.enabled=false,warnings=false |
+	bin/helm template herald charts/herald --namespace metallb-system "$@" |
 		# Nothing here is managed by Helm, and the namespace is the kustomization's to choose.
 		grep -v 'app.kubernetes.io/managed-by: Helm\|helm.sh/chart:\|^# Source: \|^$'
-} >"$out.new"
+}
+
+without_cluster_roles() {
+	awk '
+		/^---$/ { if (!skip) printf "%s", document; document = ""; skip = 0 }
+		/^kind: ClusterRole$/ { skip = 1 }
+		{ document = document $0 "\n" }
+		END { if (!skip) printf "%s", document }'
+}
+
+out=config/manifests/herald.yaml
+render --set crds.enabled=false,warnings=false >"$out.new"
+mv "$out.new" "$out"
+
+# A separate file, because it needs the Prometheus Operator's CRDs. The role that it binds is in herald.yaml.
+out=config/manifests/herald-monitoring.yaml
+render --set prometheus.podMonitor.enabled=true,prometheus.prometheusRule.enabled=true \
+	--show-only templates/podmonitors.yaml \
+	--show-only templates/metricsroles.yaml \
+	--show-only templates/prometheusrule.yaml | without_cluster_roles >"$out.new"
 mv "$out.new" "$out"

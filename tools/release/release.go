@@ -42,7 +42,7 @@ func makeRelease(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer os.RemoveAll(r.stage)
-	if err := errors.Join(r.addManifest(), r.addDocuments()); err != nil {
+	if err := errors.Join(r.addManifest(), r.addMonitoring(), r.addDocuments()); err != nil {
 		return err
 	}
 	for _, step := range []func(context.Context) error{r.addChart, r.addBinaries, r.push} {
@@ -87,6 +87,16 @@ func (r *release) addManifest() error {
 		b.WriteString("---\n" + r.stamp.apply(text))
 	}
 	return r.write("herald.yaml", b.String())
+}
+
+// addMonitoring adds the monitors and alerts, for those who install herald.yaml.
+func (r *release) addMonitoring() error {
+	const name = "herald-monitoring.yaml"
+	text, err := r.read("config/manifests/" + name)
+	if err != nil {
+		return err
+	}
+	return r.write(name, r.stamp.apply(text))
 }
 
 // addDocuments adds the release notes, the standalone speaker's licenses and the VEX document.
