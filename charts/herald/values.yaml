@@ -293,7 +293,7 @@ controller:
     runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
-  # -- Resource requests and limits. For large clusters, see docs/benchmarks.md#large-clusters.
+  # -- Resource requests and limits. For large clusters, see docs/sizing.md.
   resources:
     requests:
       cpu: 50m

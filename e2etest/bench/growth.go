@@ -136,7 +136,7 @@ func (e event) fillWindow(ctx context.Context) error {
 	return e.awaitEffect(ctx)
 }
 
-// measureBusy records the CPU usage from which docs/benchmarks.md#large-clusters derives the CPU requests.
+// measureBusy records the CPU usage from which docs/benchmarks.md#cpu-requests derives the CPU requests.
 func (f *fleet) measureBusy(ctx context.Context, s report.Scale) error {
 	busy, err := f.measureCPU(func() error { return f.keepBusy(ctx) })
 	if err != nil {

@@ -24,7 +24,7 @@ func largeClusterLab() lab.Options {
 	return o
 }
 
-// largeCluster measures idle usage for the sizing advice in docs/benchmarks.md#large-clusters. Two real speakers
+// largeCluster measures idle usage for the sizing advice in docs/sizing.md. Two real speakers
 // announce all Services with both L2 and BGP. The other nodes exist only in the API.
 func largeCluster(ctx context.Context, c *cluster) error {
 	nodes := c.opts.Size.LargeClusterNodes

@@ -205,7 +205,7 @@ func (rs Results) overloadTable(moves, unanswered Metric) string {
 	return markdown(table)
 }
 
-// The rule for CPU requests in docs/benchmarks.md#large-clusters. The minimums are the chart's defaults, in millicores.
+// The rule for CPU requests in docs/benchmarks.md#cpu-requests. The minimums are the chart's defaults, in millicores.
 const (
 	requestHeadroom      = 2
 	requestStep          = 50
