@@ -43,6 +43,7 @@ func kinds() (string, error) {
 		schema := version.Schema.OpenAPIV3Schema
 		fmt.Fprintf(&b, "\n## %s\n\n`%s/%s`. %s\n\n| Field | Type | Description |\n|---|---|---|\n",
 			crd.Spec.Names.Kind, crd.Spec.Group, version.Name, describe(crd.Spec.Names.Kind, schema.Description))
+		omitCommonStatus(schema.Properties["status"])
 		for _, part := range []string{"spec", "status"} {
 			if s, ok := schema.Properties[part]; ok {
 				fields(&b, part, s)
@@ -50,6 +51,14 @@ func kinds() (string, error) {
 		}
 	}
 	return b.String(), nil
+}
+
+// omitCommonStatus removes the status fields that all configuration kinds have. The page describes them once.
+func omitCommonStatus(status apiextensions.JSONSchemaProps) {
+	if _, isConfiguration := status.Properties["accepted"]; isConfiguration {
+		delete(status.Properties, "accepted")
+		delete(status.Properties, "conditions")
+	}
 }
 
 // storageVersion returns the version in which the API server stores the objects.
