@@ -112,6 +112,11 @@ func buildNode(h host, p plan) error {
 	if err != nil {
 		return err
 	}
+	// A node cannot solicit a new Pod's IPv6 address until its own end of the veth pair has passed duplicate address
+	// detection. That takes up to 2 s, and the Pod is ready sooner. Like Calico, the lab skips it. The NICs keep it.
+	if err := netdev.Sysctl(ns, "-ipv6.conf.default.accept_dad=0"); err != nil {
+		return err
+	}
 	if h.cni {
 		if err := addCNIInterface(h); err != nil {
 			return err
