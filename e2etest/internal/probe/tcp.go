@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -212,6 +213,13 @@ func (p *TCP) Failed() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.failed
+}
+
+// Failures returns when the failed connections were started, in order.
+func (p *TCP) Failures() []time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.SortedFunc(slices.Values(p.bad), time.Time.Compare)
 }
 
 // ResetAfterHandshake returns the number of connections that were accepted and then reset immediately. This happens

@@ -195,6 +195,11 @@ func gap(_ context.Context, s *session, args []string) (string, error) {
 	s.script.Setenv("gap", longest.String())
 	out := fmt.Sprintf("longest gap %v; of %d connections %d were accepted and %d refused; %d failed\n",
 		longest, tried, accepted, refused, m.Failed())
+	if failures := m.Failures(); len(failures) > 0 {
+		const layout = "15:04:05.000" // as in the logs and captures
+		out += fmt.Sprintf("the failed ones were started between %s and %s UTC\n",
+			failures[0].UTC().Format(layout), failures[len(failures)-1].UTC().Format(layout))
+	}
 	if cut := m.ResetAfterHandshake(); cut > 0 {
 		out += fmt.Sprintf("%d of those accepted coincided with a move, and were reset after the handshake\n", cut)
 	}
