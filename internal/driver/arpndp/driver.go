@@ -320,6 +320,20 @@ func (d *Driver) answer(index int, frame []byte) []byte {
 		return nil // invalid packets are dropped silently
 	}
 	p.Interface = index
+	reply, ok := d.step(p)
+	if !ok {
+		return nil
+	}
+	replyFrame := frameOf(&reply)
+	// The lease is checked last, because the process may be paused at any point, such as while it waits for mu.
+	if !d.leased(time.Now()) {
+		return nil
+	}
+	return replyFrame
+}
+
+// step passes a received packet to the state machine, and returns its reply, if any.
+func (d *Driver) step(p l2.Packet) (reply l2.Packet, ok bool) {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -329,12 +343,9 @@ func (d *Driver) answer(index int, frame []byte) []byte {
 		default:
 		}
 	}
-	reply, ok := d.machine.Step(now, p)
+	reply, ok = d.machine.Step(now, p)
 	d.notify()
-	if !ok || !d.leased(now) {
-		return nil
-	}
-	return frameOf(&reply)
+	return reply, ok
 }
 
 // notify signals Changed if the state machine has a new revision, and wakes up Run if work is due before its timer

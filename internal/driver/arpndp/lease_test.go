@@ -44,3 +44,16 @@ func TestLease(t *testing.T) {
 		t.Error("no notification after the lease was renewed")
 	}
 }
+
+// A request that arrives just before a pause is not answered after it, when the VIP may have failed over.
+func TestLeaseEndsDuringAnswer(t *testing.T) {
+	t.Parallel()
+	d, requests := answering(1)
+	end := time.Now().Add(200 * time.Millisecond)
+	d.Lease(end)
+	d.mu.Lock()
+	time.AfterFunc(time.Until(end)+time.Millisecond, d.mu.Unlock)
+	if reply := d.answer(7, requests[0]); reply != nil {
+		t.Error("it answers after the end of the lease")
+	}
+}
