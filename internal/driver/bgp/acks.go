@@ -16,8 +16,31 @@ import (
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
-// ackCheckInterval is the time between two checks of watchAcks.
-const ackCheckInterval = time.Second
+const (
+	// ackCheckInterval is the time between two checks of watchAcks.
+	ackCheckInterval = time.Second
+	// These are the lowest and the default value of TCP_RTO_MAX_MS.
+	minRetransmitLimit = time.Second
+	maxRetransmitLimit = 2 * time.Minute
+)
+
+// setAckTimeout passes bgp.Machine.AckTimeout to watchAcks.
+//
+// With a timeout, it also keeps TCP from backing off. After an outage of just over 3 seconds, the next retransmission
+// would otherwise come too late for BIRD, which shortens its hold timer by up to a quarter. Other sessions keep the
+// backoff, because TCP gives up after 15 retransmissions.
+func (p *peering) setAckTimeout(timeout time.Duration) {
+	if p.ackTimeout.Swap(int64(timeout)) == int64(timeout) {
+		return
+	}
+	limit := maxRetransmitLimit
+	if timeout > 0 {
+		limit = minRetransmitLimit
+	}
+	_ = p.conn.control(func(fd int) error { // the option exists since Linux 6.15
+		return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_RTO_MAX_MS, int(limit.Milliseconds()))
+	})
+}
 
 // watchAcks returns a bgp.End when the router's TCP has failed to acknowledge for bgp.Machine.AckTimeout, or nil when
 // ctx ends. That End has no NOTIFICATION, so a router that was merely paused keeps the routes with graceful restart.
@@ -51,12 +74,19 @@ func unacknowledgedFor(info *unix.TCPInfo) time.Duration {
 }
 
 func (c *conn) tcpInfo() (info *unix.TCPInfo, err error) {
+	err = c.control(func(fd int) (err error) {
+		info, err = unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		return err
+	})
+	return info, err
+}
+
+// control calls f with the socket.
+func (c *conn) control(f func(fd int) error) error {
 	raw, err := c.tcp.SyscallConn()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	controlErr := raw.Control(func(fd uintptr) {
-		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-	})
-	return info, cmp.Or(controlErr, err)
+	controlErr := raw.Control(func(fd uintptr) { err = f(int(fd)) })
+	return cmp.Or(controlErr, err)
 }

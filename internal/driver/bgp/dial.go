@@ -83,9 +83,6 @@ func configure(fd int, e bgp.Endpoint, address netip.Addr) error {
 	if err := setIPOptions(fd, address); err != nil {
 		return err
 	}
-	if err := retransmitSoon(fd); err != nil {
-		return err
-	}
 	if err := tagSocket(fd); err != nil { // lets conflict detection tell Herald's sockets from others
 		return err
 	}
@@ -116,12 +113,6 @@ func setIPOptions(fd int, address netip.Addr) error {
 	return errors.Join(
 		unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, maxTTL),
 		unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, cs6))
-}
-
-// retransmitSoon makes TCP retransmit a lost KEEPALIVE six times before it backs off. Otherwise, after an outage of
-// just over 3 seconds, the next attempt can come too late for BIRD, which shortens its hold timer by up to a quarter.
-func retransmitSoon(fd int) error {
-	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1)
 }
 
 // setMD5 sets the TCP-MD5 key (RFC 2385) for segments to and from address.

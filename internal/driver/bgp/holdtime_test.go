@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/heraldlb/herald/internal/core/bgp"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/testing/router"
@@ -70,14 +72,41 @@ func openBGPDWithMinimum(t *testing.T, w *world, n int, _ bgp.Session) func() st
 	return func() string { return d.Show("show", "rib") }
 }
 
-// disconnect makes the network drop all packets between the node and the router until the result is called.
-func (w *world) disconnect(t *testing.T) (reconnect func()) {
+// disconnect makes the network drop all packets between the node and the router.
+func (w *world) disconnect(t *testing.T) {
 	t.Helper()
 	w.router.NFT(t, `table inet outage {
 		chain in { type filter hook input priority 0; iifname eth0 drop; }
 		chain out { type filter hook output priority 0; oifname eth0 drop; }
 	}`)
-	return func() { w.router.NFT(t, "delete table inet outage") }
+}
+
+// interrupt makes the network drop all packets between the node and the router for 4 seconds, from the node's next BGP
+// message on. The kernel times the outage, because a busy host would delay the test in ending it.
+func (w *world) interrupt(t *testing.T) {
+	t.Helper()
+	w.router.NFT(t, `table inet interruption {
+		set begun { type inet_service; flags dynamic; }
+		set lasting { type nf_proto; flags dynamic, timeout; timeout 4s; }
+		chain in {
+			type filter hook input priority 0
+			tcp dport 179 tcp flags psh tcp dport != @begun add @begun { tcp dport } add @lasting { meta nfproto }
+			iifname eth0 meta nfproto @lasting drop
+		}
+		chain out { type filter hook output priority 0; oifname eth0 meta nfproto @lasting drop; }
+	}`)
+}
+
+// limitsBackoff reports whether the kernel has TCP_RTO_MAX_MS.
+func limitsBackoff(t *testing.T) bool {
+	t.Helper()
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	_, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_RTO_MAX_MS)
+	return err == nil
 }
 
 // awaitKeepalives waits until n more KEEPALIVEs have been sent. It fails if the session goes down meanwhile.
@@ -106,6 +135,9 @@ func TestDefaultHoldTime(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			if tt.name == "BIRD" && !limitsBackoff(t) {
+				t.Skip("SKIPPED: with BIRD, a session survives this outage only on Linux 6.15 or newer")
+			}
 			n := 230 + i
 			w := newWorld(t, n)
 			s := withDefaults(session(w.router4(n), route(prefix4)))
@@ -118,12 +150,11 @@ func TestDefaultHoldTime(t *testing.T) {
 			}
 			await(t, "the router has the route", func() bool { return strings.Contains(routes(), prefix4) })
 
-			awaitKeepalives(t, d, 1) // so that none is lost before disconnect returns
-			reconnect := w.disconnect(t)
-			awaitKeepalives(t, d, 1)
-			time.Sleep(4 * time.Second) // the length of the outage, from the first lost KEEPALIVE
-			reconnect()
-			awaitKeepalives(t, d, 4)
+			w.interrupt(t)
+			awaitKeepalives(t, d, 7) // for longer than the hold time
+			if !strings.Contains(w.router.NFT(t, "list set inet interruption begun"), "179") {
+				t.Error("the outage has not begun")
+			}
 
 			w.disconnect(t)
 			awaitState(t, d, "tor", func(s bgp.SessionState) bool {

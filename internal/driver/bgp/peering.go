@@ -132,7 +132,7 @@ func (p *peering) send(ctx context.Context) *bgp.End {
 		return p.sendNotification(ctx, ready.End)
 	}
 	p.report()
-	p.ackTimeout.Store(int64(p.machine.AckTimeout()))
+	p.setAckTimeout(p.machine.AckTimeout())
 	buf, err := p.encode(ready.Send)
 	if err != nil {
 		return internalError(err)
