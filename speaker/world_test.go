@@ -178,7 +178,9 @@ func newWorld(t *testing.T, names ...model.NodeName) *world {
 	peer.Spec.PeerAddress = "192.0.2.254"
 	w.api.put("bgppeers", peer)
 	w.api.put("services", &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default", Name: "web", Annotations: map[string]string{api.AnnotationAllocatedFromPool: "pool"},
+		},
 		Spec: corev1.ServiceSpec{
 			Type:       corev1.ServiceTypeLoadBalancer,
 			ClusterIP:  "10.0.0.1",

@@ -77,6 +77,7 @@ type Accepted map[ObjectID]v1beta1.AcceptedVersion
 // BuildAndAccept is like Build, but also returns the versions that it accepts, which the controller records.
 func BuildAndAccept(o Objects, opt Options) (model.Snapshot, []Problem, Accepted) {
 	b := &builder{opt: opt, facts: nodeFactsOf(o), accepted: Accepted{}, fellBack: map[ObjectID]bool{}}
+	b.deletedPools = o.DeletedPools
 	pools := inNamespace(o.Pools, opt.Namespace)
 	profiles := inNamespace(o.BFDProfiles, opt.Namespace)
 
@@ -140,6 +141,8 @@ type builder struct {
 	accepted Accepted
 	// fellBack are the objects that have fallen back on their accepted version. See untilSettled.
 	fellBack map[ObjectID]bool
+
+	deletedPools []*v1beta1.IPAddressPool
 }
 
 // validator converts the fields of one object, and adds any problems to the builder. There are three severities, which

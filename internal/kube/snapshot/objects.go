@@ -38,6 +38,8 @@ type Objects struct {
 	ResourceQuotas []*corev1.ResourceQuota      `json:"resourceQuotas,omitempty"`
 	// NodePods are the Pods on the speaker's own node. Only a speaker with NET_ADMIN reads them.
 	NodePods []*corev1.Pod `json:"-"`
+	// DeletedPools are those that a speaker has just seen go. Advertisements still select them by their labels.
+	DeletedPools []*v1beta1.IPAddressPool `json:"-"`
 
 	Pools             []*v1beta1.IPAddressPool    `json:"ipAddressPools,omitempty"`
 	L2Advertisements  []*v1beta1.L2Advertisement  `json:"l2Advertisements,omitempty"`
@@ -71,7 +73,8 @@ func (o *Objects) Configuration() []List {
 	}
 }
 
-// Lists returns one list for each kind. That leaves out APIServers and NodePods, which are second lists of their kinds.
+// Lists returns one list for each kind. That leaves out APIServers, NodePods and DeletedPools, which are second lists
+// of their kinds.
 func (o *Objects) Lists() []List {
 	return append(o.Configuration(),
 		listOf(&o.Services, "Service", ""),

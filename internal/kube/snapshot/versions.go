@@ -16,7 +16,8 @@ type Versions struct {
 
 // Update takes the current objects. It reports whether they differ from those of the last call, or there was none.
 func (v *Versions) Update(o Objects) (changed bool) {
-	lists := append(o.Lists(), listOf(&o.APIServers, "", ""), listOf(&o.NodePods, "", ""))
+	lists := append(o.Lists(), listOf(&o.APIServers, "", ""), listOf(&o.NodePods, "", ""),
+		listOf(&o.DeletedPools, "", ""))
 	if v.last == nil {
 		v.last = make([][]Object, len(lists))
 		changed = true
