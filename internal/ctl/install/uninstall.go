@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -18,12 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/kube"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
-
-// concurrentPatches is how many Services removeConditions patches at a time.
-const concurrentPatches = 16
 
 // Uninstall removes the release after confirmation, and then cleans up after it. CRDs, pools and the IPs of Services
 // are kept. If there is no release, it only cleans up, and class is the loadBalancerClass that Herald served.
@@ -98,7 +93,8 @@ func (in *Installer) cleanUp(ctx context.Context, class string) error {
 	if err := in.awaitTermination(ctx); err != nil {
 		return err
 	}
-	changed, err := in.removeConditions(ctx, class)
+	removal := func(svc *corev1.Service) (status.Write, bool) { return status.Uninstalled(svc, time.Now()) }
+	changed, err := cluster.RemoveConditions(ctx, in.Client, class, removal)
 	if err != nil {
 		return err
 	}
@@ -122,32 +118,4 @@ func (in *Installer) awaitTermination(ctx context.Context) error {
 		}
 		return "", err
 	})
-}
-
-// removeConditions removes Herald's conditions from the Services of a class, except for the last owner of each VIP. It
-// returns how many Services it has changed.
-func (c *Cluster) removeConditions(ctx context.Context, class string) (changed int, err error) {
-	var services corev1.ServiceList
-	if err := c.Client.List(ctx, &services); err != nil {
-		return 0, fmt.Errorf("list Services: %w", err)
-	}
-	ours := snapshot.Options{LBClass: class}
-	var requests errgroup.Group
-	requests.SetLimit(concurrentPatches)
-	for i := range services.Items {
-		svc := &services.Items[i]
-		write, ok := status.Uninstalled(svc, time.Now())
-		if !ok || !ours.Serves(svc) {
-			continue
-		}
-		changed++
-		requests.Go(func() error {
-			err := c.Client.Status().Patch(ctx, svc, client.RawPatch(write.PatchType, write.Patch))
-			if client.IgnoreNotFound(err) != nil {
-				return fmt.Errorf("remove the conditions of Service %s/%s: %w", svc.Namespace, svc.Name, err)
-			}
-			return nil
-		})
-	}
-	return changed, requests.Wait()
 }

@@ -15,8 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/ctl/render"
+	kubestatus "github.com/heraldlb/herald/internal/kube/status"
 )
 
 const defaultTimeout = 5 * time.Minute
@@ -45,6 +47,18 @@ func annotate(r ref, key, value string) action {
 
 func scale(r ref, replicas int) action {
 	return setField(fmt.Sprintf("scale %s to %d", r, replicas), r, replicas, "spec", "replicas")
+}
+
+// forgetEarlierHerald removes the conditions that Herald has left on the Services before a rollback. They name the last
+// owner of each VIP, from which Herald would announce it, whichever node MetalLB has chosen since.
+func forgetEarlierHerald(class string) action {
+	return action{
+		description: "remove any conditions that an earlier Herald has left on the Services",
+		run: func(ctx context.Context, c Cluster) error {
+			_, err := cluster.RemoveConditions(ctx, c.Client, class, kubestatus.Forgotten)
+			return err
+		},
+	}
 }
 
 // stopDaemonSet removes a DaemonSet's Pods by selecting a label that no node has.

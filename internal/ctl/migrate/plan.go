@@ -114,6 +114,7 @@ func stopController(f Found) Step {
 	}
 	s.do = append(s.do, scale(f.Controller.ref, 0))
 	s.rehearse = s.do
+	s.do = append([]action{forgetEarlierHerald(f.LBClass)}, s.do...)
 	return s
 }
 

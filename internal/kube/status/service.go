@@ -365,6 +365,15 @@ func release(svc *corev1.Service) (Write, bool) {
 	return servicePatch(svc, next)
 }
 
+// Forgotten returns the write that removes all of Herald's conditions from a Service, and whether it is needed.
+func Forgotten(svc *corev1.Service) (Write, bool) {
+	anyVersion := *svc
+	anyVersion.ResourceVersion = ""
+	next := editableCopy(svc)
+	next.Status.Conditions = slices.DeleteFunc(next.Status.Conditions, OwnCondition)
+	return servicePatch(&anyVersion, next)
+}
+
 // Uninstalled returns the write that removes Herald's conditions from a Service, and whether it is needed. The IPs and
 // the pool annotation remain, so that MetalLB or a new installation of Herald can adopt them. So does the last owner of
 // each VIP: its node still serves the established connections, which a new election could reset.
