@@ -195,7 +195,7 @@ linters:
           allow:
             - net/netip
 
-        # The noalpha build tag must leave these packages out of the speaker. The exempt files are not in that build.
+        # The alpha features stay separable: only the exempt files, which are part of them, import their packages.
         alpha:
           files:
             - "${config-path}/{cmd/speaker,speaker,internal}/**"

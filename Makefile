@@ -24,7 +24,7 @@ help:
 
 LDFLAGS_HERALD = -s -w -X main.version=$(VERSION)$(if $(REGISTRY), -X main.registry=$(REGISTRY))
 build: ## Build the controller, the speaker and heraldctl into bin/
-	go build $(if $(TAGS),-tags $(TAGS) )-ldflags "$(LDFLAGS_HERALD)" -o bin/ ./cmd/...
+	go build -ldflags "$(LDFLAGS_HERALD)" -o bin/ ./cmd/...
 	@# kubectl finds its plugins by these names.
 	@ln -sf heraldctl bin/kubectl-herald
 	@ln -sf heraldctl bin/kubectl_complete-herald

@@ -44,7 +44,7 @@ lab-shell lab-status lab-down: lab-%: check-lab bin/lab
 
 # Tests. docs/development/testing.md describes them and their options.
 
-.PHONY: test-e2e test-lab test-scenarios test-k3s test-noalpha test-everyday test-conformance test-release test-kernels
+.PHONY: test-e2e test-lab test-scenarios test-k3s test-everyday test-conformance test-release test-kernels
 test-e2e: scenario-programs ## Run test-lab and test-scenarios, or only the scenarios that match RUN
 	@tools/test/run.sh $(if $(RUN),,lab) scenarios
 
@@ -57,10 +57,6 @@ test-scenarios: scenario-programs
 CORE_SCENARIOS := quickstart|cable-cut|switchover|partition|api-down-restart|dual-stack|bgp-md5|bgp-restart
 test-k3s: lab-programs bin/gotestsum bin/kine
 	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test/run.sh k3s
-
-# The trap restores the regular binaries.
-test-noalpha: check-lab
-	@trap '$(MAKE) build' EXIT; $(MAKE) test-scenarios TAGS=noalpha RUN='$(CORE_SCENARIOS)'
 
 test-everyday: lab-programs bin/gotestsum bin/firewalls
 	@tools/test/run.sh everyday
@@ -89,7 +85,7 @@ test-unprivileged: check-lab deps bin/gotestsum
 test-all: check-lab ## Run every test suite
 	+@KUBERNETES=$(or $(KUBERNETES),source) tools/test/make-each.sh test test-unprivileged test-race test-lab \
 		'test-scenarios ALL=1' test-everyday test-conformance test-compat test-ui test-images test-release \
-		test-kernels test-arm64 test-k3s test-noalpha
+		test-kernels test-arm64 test-k3s
 
 .PHONY: soak
 soak: lab-programs ## Inject random faults for DURATION (10m), and check that Herald recovers

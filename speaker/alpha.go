@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux && !noalpha
+//go:build linux
 
 package speaker
 
@@ -23,7 +23,7 @@ import (
 	"github.com/heraldlb/herald/speaker/dynamicpools"
 )
 
-// addAlphaFeatures wires the alpha features into the speaker. The noalpha build tag leaves them out.
+// addAlphaFeatures wires the alpha features into the speaker. Nothing else in it may import their packages.
 func (h *featureHost) addAlphaFeatures() {
 	h.addPrefixPools()
 	h.addDHCPPools()
