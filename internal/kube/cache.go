@@ -4,20 +4,17 @@ package kube
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"reflect"
 	"slices"
 	"sync"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/rest"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,146 +24,61 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Cache wraps controller-runtime's cache so that reads fail instead of blocking. Get and List return a *NotSyncedError
-// if a kind has not synced yet, or if its CRD is missing. A reconciler can then fall back on a saved plan, or report
-// the missing CRD.
+// Cache replaces controller-runtime's cache. It keeps each kind in a table (tablestore.go), and its reads fail instead
+// of blocking: they return a *NotSyncedError if a kind has not synced yet, or if its CRD is missing. A reconciler can
+// then fall back on a saved plan, or report the missing CRD.
 //
-// Only the kinds in cache.Options.ByObject are cached. Reading any other kind is an error. The kinds that have objects
-// for each Service are kept in tables (tablestore.go), and the others in informers.
+// Only the kinds in cache.Options.ByObject are cached. Reading any other kind is an error.
 type Cache struct {
-	cache.Cache
+	// Informers is nil. Reconcilers watch with Source.
+	cache.Informers
 
-	config  *rest.Config
-	options cache.Options
 	// apiClient fills the tables, and apiReader tells whether the cache has caught up. Both ask the API server.
 	apiClient client.WithWatch
 	apiReader client.Reader
 	log       *slog.Logger
 	kinds     map[schema.GroupVersionKind]*cachedKind
-	// hasInformers is closed when addInformers has set the informer or the table of each kind.
-	hasInformers chan struct{}
+	reapers   []*reaper
 
 	mu sync.Mutex // guards subscribers
 	// subscribers are called when the result of a List changes without an event; see Source.
 	subscribers []func()
 }
 
-// newCache creates a cache without informers; see addInformers. options must have a scheme and a mapper.
-func newCache(cfg *rest.Config, options cache.Options, log *slog.Logger) (*Cache, error) {
+// newCache creates a cache, and does not contact the API server.
+func newCache(apiClient client.WithWatch, selection Selection, log *slog.Logger) *Cache {
 	c := &Cache{
-		config:       cfg,
-		options:      options,
-		log:          log,
-		kinds:        map[schema.GroupVersionKind]*cachedKind{},
-		hasInformers: make(chan struct{}),
+		apiClient: apiClient,
+		apiReader: apiClient,
+		log:       log,
+		kinds:     map[schema.GroupVersionKind]*cachedKind{},
 	}
-	for obj, selection := range options.ByObject {
-		gvk := KindOf(obj, options.Scheme)
-		c.kinds[gvk] = &cachedKind{gvk: gvk, selection: selection}
+	for obj, selected := range selection {
+		c.addKind(obj, selected)
 	}
-	var err error
-	c.apiClient, err = client.NewWithWatch(cfg, client.Options{
-		HTTPClient: options.HTTPClient,
-		Scheme:     options.Scheme,
-		Mapper:     options.Mapper,
-	})
-	if err != nil {
-		return nil, err
-	}
-	c.apiReader = c.apiClient
-	options.NewInformer = c.newInformer
-	if c.Cache, err = cache.New(cfg, options); err != nil {
-		return nil, err
-	}
-	return c, nil
+	c.keepTombstones()
+	return c
 }
 
 // NewSibling returns another cache that uses the same connection. A cache has one selector for each kind, so a second
 // selection of the same kind needs a second cache. The caller adds it to the Manager.
-func (c *Cache) NewSibling(ctx context.Context, selection Selection) (*Cache, error) {
-	options := c.options
-	options.ByObject = selection
-	sibling, err := newCache(c.config, options, c.log)
-	if err != nil {
-		return nil, err
-	}
-	return sibling, sibling.addInformers(ctx)
-}
+func (c *Cache) NewSibling(selection Selection) *Cache { return newCache(c.apiClient, selection, c.log) }
 
-// addInformers creates the informers of all kinds, and does not wait for them to sync. It must be called once.
-func (c *Cache) addInformers(ctx context.Context) error {
-	for obj := range c.options.ByObject {
-		if err := c.addInformer(ctx, obj); err != nil {
-			return fmt.Errorf("create the informer for %T: %w", obj, err)
-		}
+// addKind creates the table of a kind, and its reflector.
+func (c *Cache) addKind(obj client.Object, selection cache.ByObject) {
+	kind := &cachedKind{gvk: KindOf(obj, c.apiClient.Scheme()), selection: selection}
+	c.kinds[kind.gvk] = kind
+	kind.table = newTableStore(kind.gvk.Kind, selection.Transform, c.notify)
+	requests := clientListWatch(c.apiClient, obj, selection)
+	noteList := func(err error) { c.noteList(kind, err) }
+	kind.reflector = toolscache.NewReflector(listWatch(requests, &kind.connecting, noteList), obj, kind.table, 0)
+	if _, isCustom := obj.(interface{ GetDecodeErrors() api.DecodeErrors }); isCustom {
+		kind.table.subscribe(func(key client.ObjectKey) { c.logDecodeErrors(kind, key) })
 	}
-	close(c.hasInformers)
-	return nil
-}
-
-// awaitInformers waits for addInformers, and reports whether ctx is still alive.
-func (c *Cache) awaitInformers(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-c.hasInformers:
-		return true
-	}
-}
-
-// hasSynced reports whether the first list of a kind has arrived.
-func (c *Cache) hasSynced(kind *cachedKind) bool {
-	select {
-	case <-c.hasInformers:
-		return kind.hasSynced()
-	default:
-		return false
-	}
-}
-
-// addInformer creates the table or the informer of a kind, with the handlers that the Cache itself needs.
-func (c *Cache) addInformer(ctx context.Context, obj client.Object) error {
-	kind := c.kinds[KindOf(obj, c.options.Scheme)]
-	if kind.table = newTableStore(obj, kind.selection.Transform, c.notify); kind.table != nil {
-		lw := c.listWatch(kind, clientListWatch(c.apiClient, obj, kind.selection))
-		kind.reflector = toolscache.NewReflector(lw, blank(obj), kind.table, 0)
-	} else if _, err := c.GetInformer(ctx, obj, cache.BlockUntilSynced(false)); err != nil {
-		return err
-	}
-	if kind.tombstones != nil {
-		if _, err := kind.informer.AddEventHandler(kind.tombstones); err != nil {
-			return err
-		}
-	}
-	if _, isCustom := obj.(interface{ GetDecodeErrors() api.DecodeErrors }); !isCustom {
-		return nil
-	}
-	return kind.onChange(func(key client.ObjectKey) { c.logDecodeErrors(kind.get(key)) })
-}
-
-// newInformer implements cache.Options.NewInformer.
-func (c *Cache) newInformer(
-	lw toolscache.ListerWatcher,
-	obj runtime.Object,
-	resync time.Duration,
-	indexers toolscache.Indexers,
-) toolscache.SharedIndexInformer {
-	kind, err := c.kindOf(obj)
-	if err != nil {
-		panic(fmt.Sprintf("kube: %T is watched, but has no entry in the cache's Selection", obj))
-	}
-	watch := c.listWatch(kind, toolscache.ToListerWatcherWithContext(lw))
-	kind.informer = toolscache.NewSharedIndexInformer(watch, obj, resync, indexers)
-	return kind.informer
-}
-
-// listWatch wraps the ListerWatcher of a kind, so that the Cache knows how its requests fare.
-func (c *Cache) listWatch(kind *cachedKind, lw toolscache.ListerWatcherWithContext) *toolscache.ListWatch {
-	return listWatch(lw, &kind.connecting, func(err error) { c.noteList(kind, err) })
 }
 
 // noteList records the result of a list request. Only a missing CRD makes a synced kind unreadable. After any other
-// error, the cached objects remain available while the informer logs the error and retries.
+// error, the cached objects remain available while the reflector logs the error and retries.
 func (c *Cache) noteList(kind *cachedKind, err error) {
 	if err == nil {
 		kind.listError.Store(nil)
@@ -180,58 +92,47 @@ func (c *Cache) noteList(kind *cachedKind, err error) {
 			"reconciliation is paused until its CustomResourceDefinition is installed",
 			telemetry.KeyKind, kind.String())
 	}
-	if newlyMissing || (firstError && !kind.hasSynced()) {
+	if newlyMissing || (firstError && !kind.table.hasSynced()) {
 		c.notify() // the NotSyncedError of the kind has changed
 	}
 }
 
-// logDecodeErrors warns about the parts of an object that cannot be decoded. obj is nil if it was deleted.
-func (c *Cache) logDecodeErrors(obj client.Object) {
-	if obj == nil {
+// logDecodeErrors warns about the parts of an object that cannot be decoded.
+func (c *Cache) logDecodeErrors(kind *cachedKind, key client.ObjectKey) {
+	obj := kind.table.get(key)
+	if obj == nil { // it was deleted
 		return
 	}
 	errs := api.DecodeErrorsOf(obj)
 	for _, why := range errs.Descriptions() {
 		c.log.Warn("ignoring part of an object that cannot be decoded",
-			telemetry.KeyKind, KindOf(obj, c.options.Scheme).GroupKind().String(),
-			telemetry.KeyObject, client.ObjectKeyFromObject(obj).String(),
-			telemetry.KeyError, why)
+			telemetry.KeyKind, kind.String(), telemetry.KeyObject, key.String(), telemetry.KeyError, why)
 	}
 }
 
-// Start implements cache.Cache. It runs the informers until ctx ends.
+// Start implements cache.Cache. It keeps the tables up to date until ctx ends.
 func (c *Cache) Start(ctx context.Context) error {
 	for _, kind := range c.kinds {
-		go c.run(ctx, kind)
-		if kind.tombstones != nil {
-			go kind.tombstones.run(ctx)
-		}
+		go kind.reflector.RunWithContext(ctx)
 	}
-	return c.Cache.Start(ctx)
+	for _, r := range c.reapers {
+		go r.run(ctx)
+	}
+	<-ctx.Done()
+	return nil
 }
 
-// run fills the table of a kind, or else tells the subscribers when its informer has synced.
-func (c *Cache) run(ctx context.Context, kind *cachedKind) {
-	switch {
-	case !c.awaitInformers(ctx):
-	case kind.table != nil:
-		kind.reflector.RunWithContext(ctx)
-	case toolscache.WaitFor(ctx, "", kind.informer.HasSyncedChecker()):
-		c.notify()
-	}
-}
+// WaitForCacheSync implements cache.Cache. It does not wait, so that a component starts while the API server is down.
+func (*Cache) WaitForCacheSync(context.Context) bool { return true }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable, for a cache from NewSibling.
 func (*Cache) NeedLeaderElection() bool { return false }
 
-// Get implements client.Reader. It returns *NotSyncedError if the kind cannot be read.
-func (c *Cache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+// Get implements client.Reader. It returns *NotSyncedError if the kind cannot be read. It finds no tombstones.
+func (c *Cache) Get(_ context.Context, key client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
 	kind, err := c.readableKind(obj)
 	if err != nil {
 		return err
-	}
-	if kind.table == nil {
-		return c.Cache.Get(ctx, key, obj, opts...)
 	}
 	found := kind.table.get(key)
 	if found == nil {
@@ -241,25 +142,17 @@ func (c *Cache) Get(ctx context.Context, key client.ObjectKey, obj client.Object
 	return nil
 }
 
-// List implements client.Reader. It returns a *NotSyncedError if the kind cannot be read. It first waits until the
-// cache reflects this component's own writes, which usually takes milliseconds. The result includes tombstones.
+// List implements client.Reader. It is like Read for one kind, but copies the objects.
 func (c *Cache) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	kind, err := c.currentKind(ctx, list)
 	if err != nil {
 		return err
 	}
-	if kind.table != nil {
-		return fmt.Errorf("%s is kept in a table, which only Read returns", kind)
-	}
-	if kind.tombstones == nil {
-		return c.Cache.List(ctx, list, opts...)
-	}
-	options := (&client.ListOptions{}).ApplyOptions(opts)
-	if options.LabelSelector != nil || options.FieldSelector != nil || options.Namespace != "" {
-		return errors.New("a kind with tombstones can only be listed as a whole")
+	if len(opts) > 0 {
+		return fmt.Errorf("the cache lists %s only as a whole", kind)
 	}
 	var items []runtime.Object
-	for _, obj := range kind.objects() {
+	for _, obj := range kind.table.inEffect() {
 		items = append(items, obj.DeepCopyObject())
 	}
 	return meta.SetList(list, items)
@@ -267,7 +160,7 @@ func (c *Cache) List(ctx context.Context, list client.ObjectList, opts ...client
 
 // kindOf returns the state of the kind of an object or list.
 func (c *Cache) kindOf(obj runtime.Object) (*cachedKind, error) {
-	gvk := KindOf(obj, c.options.Scheme)
+	gvk := KindOf(obj, c.apiClient.Scheme())
 	kind, ok := c.kinds[gvk]
 	if !ok {
 		return nil, &cache.ErrResourceNotCached{GVK: gvk}
@@ -285,7 +178,7 @@ func (c *Cache) readableKind(obj runtime.Object) (*cachedKind, error) {
 	switch {
 	case kind.missing.Load():
 		notSynced.Missing = []string{kind.String()}
-	case !c.hasSynced(kind):
+	case !kind.table.hasSynced():
 		notSynced.Waiting = []string{kind.String()}
 	default:
 		return kind, nil

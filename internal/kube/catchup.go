@@ -30,9 +30,6 @@ const (
 //
 // An object with a namespace stands for the objects of its kind in that namespace.
 func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
-	if !c.awaitInformers(ctx) {
-		return ctx.Err()
-	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(catchUpLists)
 	for _, obj := range kinds {
@@ -56,17 +53,17 @@ func (c *Cache) catchUp(ctx context.Context, kind *cachedKind, namespace string)
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout) // for the list, and for the events
 	defer cancel()
 	written, _ := kind.written.get()
-	before := cachedVersions(kind.store(), namespace)
+	before := cachedVersions(kind.table, namespace)
 	live, err := c.listVersions(ctx, kind, namespace)
 	if err != nil {
 		return fmt.Errorf("list the versions of %s: %w", kind, err)
 	}
-	for cached := before; !live.reachedBy(before, cached); cached = cachedVersions(kind.store(), namespace) {
+	for cached := before; !live.reachedBy(before, cached); cached = cachedVersions(kind.table, namespace) {
 		if cached.list != before.list && cached.list >= live.list {
 			return fmt.Errorf("the cache of %s differs from the API server; if this persists after a restore of etcd, "+
 				"restart the Pod", kind)
 		}
-		for storeVersion(kind.store()) == cached.list {
+		for kind.table.resourceVersion() == cached.list {
 			if !sleep.For(ctx, catchUpPoll) {
 				return fmt.Errorf("wait until the cache of %s is up to date: %w", kind, ctx.Err())
 			}
@@ -85,10 +82,10 @@ type versions struct {
 }
 
 // cachedVersions returns the versions in a store. The objects may be newer than the result's list version.
-func cachedVersions(store store, namespace string) versions {
-	cached := versions{list: storeVersion(store), objects: map[client.ObjectKey]string{}}
-	for _, item := range store.List() {
-		if obj := item.(client.Object); namespace == metav1.NamespaceAll || obj.GetNamespace() == namespace {
+func cachedVersions(store anyTableStore, namespace string) versions {
+	cached := versions{list: store.resourceVersion(), objects: map[client.ObjectKey]string{}}
+	for obj := range store.existing() {
+		if namespace == metav1.NamespaceAll || obj.GetNamespace() == namespace {
 			cached.objects[client.ObjectKeyFromObject(obj)] = obj.GetResourceVersion()
 		}
 	}
@@ -139,11 +136,6 @@ func (live versions) reachedBy(before, cached versions) bool {
 	return true
 }
 
-// storeVersion returns the resource version of the last event that a store has received.
-func storeVersion(store store) uint64 {
-	return parseVersion(store.LastStoreSyncResourceVersion())
-}
-
 // parseVersion parses a resource version, and returns 0 if it is malformed. Kubernetes guarantees that the versions of
 // one kind are increasing integers.
 func parseVersion(text string) uint64 {
@@ -151,23 +143,23 @@ func parseVersion(text string) uint64 {
 	return version
 }
 
-// noteWrite records an object that this component has just written, or read directly from the API server. The next List
+// NoteWrite records an object that this component has just written, or read directly from the API server. The next List
 // of its kind waits until the cache has that version. Otherwise the next plan could assign an IP twice, or repeat a
 // write.
 //
 // controller-runtime's read-your-writes option is not used because it would wait forever after an etcd restore, which
 // rolls resource versions back.
-func (c *Cache) noteWrite(obj client.Object) {
+func (c *Cache) NoteWrite(obj client.Object) {
 	if kind, err := c.kindOf(obj); err == nil {
 		kind.written.raise(parseVersion(obj.GetResourceVersion()))
 	}
 }
 
-// awaitOwnWrites returns when the cache has all that noteWrite has recorded for a kind. If that takes too long, etcd
+// awaitOwnWrites returns when the cache has all that NoteWrite has recorded for a kind. If that takes too long, etcd
 // may have been restored from an older backup, so it compares the cache with the API server instead.
 func (c *Cache) awaitOwnWrites(ctx context.Context, kind *cachedKind) error {
 	version, at := kind.written.get()
-	for storeVersion(kind.store()) < version {
+	for kind.table.resourceVersion() < version {
 		if time.Since(at) > requestTimeout {
 			return c.catchUp(ctx, kind, metav1.NamespaceAll)
 		}

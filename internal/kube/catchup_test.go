@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	ctrlcache "sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -161,14 +160,14 @@ func TestListShowsOwnWrites(t *testing.T) {
 		}
 		wantWait("nothing was written", &v1beta1.IPAddressPoolList{}, 0)
 
-		f.cache.noteWrite(pooled("a", "3"))
-		f.cache.noteWrite(pooled("a", "2")) // of another reconciler, and late
+		f.cache.NoteWrite(pooled("a", "3"))
+		f.cache.NoteWrite(pooled("a", "2")) // of another reconciler, and late
 		f.modifyPoolAfter(time.Second)
 		f.modifyPoolAfter(2 * time.Second)
 		wantWait("another kind", &v1beta1.CommunityList{}, 0)
 		wantWait("the cache lags", &v1beta1.IPAddressPoolList{}, 2*time.Second)
 
-		f.cache.noteWrite(pooled("a", "1000"))
+		f.cache.NoteWrite(pooled("a", "1000"))
 		f.cache.apiReader = livePool{version: "3"}
 		wantWait("etcd is restored from a backup", &v1beta1.IPAddressPoolList{}, requestTimeout)
 		f.cache.apiReader = livePool{err: errors.New("it asks again")}
@@ -184,13 +183,13 @@ func TestListVersions(t *testing.T) {
 	cfg, w := testServer(t, http.StatusOK, fmt.Sprintf(`{"kind":"PartialObjectMetadataList",`+
 		`"apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"8"},"items":[`+item+`,`+item+`]}`, "a", 7, "b", 3))
 	scheme := NewScheme()
-	options := ctrlcache.Options{Scheme: scheme, Mapper: newRESTMapper(scheme), ByObject: controllerSelection()}
-	c, err := newCache(cfg, options, slog.New(slog.DiscardHandler))
+	apiClient, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme, Mapper: newRESTMapper(scheme)})
 	if err != nil {
 		t.Fatal(err)
 	}
+	c := newCache(apiClient, controllerSelection(), slog.New(slog.DiscardHandler))
 	for _, obj := range []client.Object{&corev1.Service{}, &corev1.Service{Namespace: "shop"}, &v1beta1.IPAddressPool{}} {
-		kind := c.kinds[KindOf(obj, c.options.Scheme)]
+		kind := c.kinds[KindOf(obj, scheme)]
 		got, err := c.listVersions(t.Context(), kind, obj.GetNamespace())
 		if want := versionsAt(8, "a=7", "b=3"); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v; want %+v", kind, got, err, want)

@@ -13,10 +13,10 @@
 // (docs/development/design.md#extensions-to-controller-runtime):
 //
 //	cache.go       NewCache        reading a half-synced cache is an error
-//	tablestore.go  NewCache        Services and their objects are immutable tables
+//	tablestore.go  NewCache        each kind is an immutable table
 //	catchup.go     NewCache        a list shows the component's own writes
 //	tombstones.go  NewCache        deleting a CRD does not count as deleting its objects
-//	listwatch.go   NewInformer     a missing CRD is awaited, and an etcd restore is noticed
+//	listwatch.go   NewCache        a missing CRD is awaited, and an etcd restore is noticed
 //	scheme.go      MapperProvider  a Manager starts without an API server
 //	dial.go        Config.Dial     a silent API server is noticed within 4 s
 //

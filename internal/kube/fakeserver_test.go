@@ -232,7 +232,7 @@ func (f *fixture) reconcilesAfter(change func()) int32 {
 const (
 	// settleTime is longer than the pause between two reconciles.
 	settleTime = 500 * time.Millisecond
-	// relistTime is longer than the backoff of an informer.
+	// relistTime is longer than the backoff of a reflector.
 	relistTime = 2 * time.Minute
 )
 

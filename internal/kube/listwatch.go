@@ -19,7 +19,7 @@ import (
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
-// listWatch wraps the ListerWatcher of an informer so that it waits for a missing CRD, and relists after an API server
+// listWatch wraps the ListerWatcher of a reflector so that it waits for a missing CRD, and relists after an API server
 // outage. connecting is true while a watch is being opened. onListResult receives the result of each list request.
 func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, onListResult func(error)) *cache.ListWatch {
 	return &cache.ListWatch{
@@ -61,7 +61,7 @@ func clientListWatch(c client.WithWatch, kind client.Object, selection ctrlcache
 	}
 }
 
-// atLatestVersion makes a relist request the API server's current state. By default, an informer asks for a version no
+// atLatestVersion makes a relist request the API server's current state. By default, a reflector asks for a version no
 // older than the last one it saw, which may not exist after an etcd restore.
 func atLatestVersion(o metav1.ListOptions) metav1.ListOptions {
 	if o.ResourceVersion != "0" { // the first list may be a little old
@@ -71,7 +71,7 @@ func atLatestVersion(o metav1.ListOptions) metav1.ListOptions {
 }
 
 // retryUntilServed calls try every pollInterval for as long as the CRD is missing or the API server is unreachable.
-// The informer's own backoff grows to a minute, which is too slow when Herald and its CRDs are installed together, or
+// The reflector's own backoff grows to a minute, which is too slow when Herald and its CRDs are installed together, or
 // when a node's link comes back.
 func retryUntilServed[T any](ctx context.Context, onListResult func(error), try func() (T, error)) (T, error) {
 	for {

@@ -11,7 +11,7 @@ import (
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 )
 
-// TestMain disables the informers' error handlers, whose rate limiter does not use the tests' fake clock.
+// TestMain disables the reflectors' error handlers, whose rate limiter does not use the tests' fake clock.
 func TestMain(m *testing.M) {
 	utilruntime.ErrorHandlers = nil //nolint:reassign // there is no other way
 	ctrllog.SetLogger(logr.Discard())

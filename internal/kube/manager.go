@@ -41,9 +41,17 @@ func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, er
 	}
 
 	var herald *Cache
-	o.NewCache = func(cfg *rest.Config, options cache.Options) (_ cache.Cache, err error) {
-		herald, err = newCache(cfg, options, o.Log)
-		return herald, err
+	o.NewCache = func(cfg *rest.Config, options cache.Options) (cache.Cache, error) {
+		apiClient, err := client.NewWithWatch(cfg, client.Options{
+			HTTPClient: options.HTTPClient,
+			Scheme:     options.Scheme,
+			Mapper:     options.Mapper,
+		})
+		if err != nil {
+			return nil, err
+		}
+		herald = newCache(apiClient, options.ByObject, o.Log)
+		return herald, nil
 	}
 	o.NewClient = func(cfg *rest.Config, options client.Options) (client.Client, error) {
 		c, err := client.New(cfg, options)
@@ -60,12 +68,6 @@ func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, er
 	mgr, err := manager.New(cfg, o.Options)
 	if err != nil {
 		return nil, nil, fmt.Errorf("create the manager: %w", err)
-	}
-	herald.keepTombstones(NewDefinitions(mgr.GetAPIReader()))
-	// A Manager waits for all existing informers to sync before it starts its controllers. Creating the informers from
-	// a Runnable avoids that wait, so the component can start while the API server is down.
-	if err := mgr.Add(onEveryReplica{herald.addInformers}); err != nil {
-		return nil, nil, fmt.Errorf("add the informers: %w", err)
 	}
 	if usesKubernetesService(cfg) {
 		follow := func(ctx context.Context) error { return connections.apiServers.follow(ctx, mgr.GetAPIReader()) }

@@ -59,23 +59,17 @@ func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 
 // Read returns the objects of the given kinds: those that exist for each Service as tables, and the others as lists.
 // If some cannot be read, it returns one *NotSyncedError that names them all. It first waits until the cache reflects
-// this component's own writes. The objects share memory with the cache, and must not be changed.
+// this component's own writes, which usually takes milliseconds. The objects include tombstones. They share memory with
+// the cache, and must not be changed.
 func (c *Cache) Read(ctx context.Context, kinds []client.Object) (snapshot.Objects, snapshot.Tables, error) {
 	var objs snapshot.Objects
 	var tables snapshot.Tables
-	lists := objs.Lists()
 	err := forEachKind(kinds, func(obj client.Object) error {
 		kind, err := c.currentKind(ctx, obj)
-		if err != nil {
-			return err
+		if err == nil {
+			kind.table.putInto(&objs, &tables)
 		}
-		if kind.table != nil {
-			kind.table.putInto(&tables)
-			return nil
-		}
-		i := slices.IndexFunc(lists, func(list snapshot.List) bool { return list.Kind == kind.gvk.Kind })
-		lists[i].Set(kind.objects())
-		return nil
+		return err
 	})
 	if err != nil {
 		return snapshot.Objects{}, snapshot.Tables{}, err
@@ -140,13 +134,4 @@ func Put(objs *snapshot.Objects, list client.ObjectList) {
 		}
 	}
 	panic(fmt.Sprintf("kube: snapshot.Objects has no field for %T", list))
-}
-
-// Pointers returns a pointer to each item.
-func Pointers[T any](items []T) []*T {
-	pointers := make([]*T, len(items))
-	for i := range items {
-		pointers[i] = &items[i]
-	}
-	return pointers
 }

@@ -27,13 +27,13 @@ const (
 	maxShortInterruption = 10 * time.Second
 )
 
-// errOutage is returned instead of resuming a watch. Like any other error, it makes the informer relist.
+// errOutage is returned instead of resuming a watch. Like any other error, it makes the reflector relist.
 var errOutage = errors.New("the API server was unavailable")
 
-// resume reopens a watch at the last version that the informer saw. If the API server was unavailable, it returns
+// resume reopens a watch at the last version that the reflector saw. If the API server was unavailable, it returns
 // errOutage to force a relist, whereas client-go would keep retrying the watch.
 //
-// The reason is that etcd may have been restored from a backup in the meantime. If the informer is at version 900 and
+// The reason is that etcd may have been restored from a backup in the meantime. If the reflector is at version 900 and
 // the cluster is back at 500, the watch is accepted but delivers nothing until the cluster passes 900 again.
 //
 // Neither a short interruption of the network nor an overloaded API server must make a thousand speakers list all

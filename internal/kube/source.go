@@ -4,7 +4,6 @@ package kube
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -20,23 +19,20 @@ import (
 //
 // Unlike the builder's Watches method, it lets the controller start before the cache has synced.
 func (c *Cache) Source(kinds []client.Object, debounce time.Duration) source.Source {
-	return source.Func(func(ctx context.Context, q queue) error {
-		if !c.awaitInformers(ctx) {
-			return nil
-		}
+	return source.Func(func(_ context.Context, q queue) error {
 		c.subscribe(func() { q.Add(wholeCluster()) })
 		for _, watched := range kinds {
 			kind, err := c.kindOf(watched)
 			if err != nil {
 				return err
 			}
-			err = kind.onChange(func(key client.ObjectKey) {
+			kind.table.subscribe(func(key client.ObjectKey) {
 				if watched.GetName() == "" || key == client.ObjectKeyFromObject(watched) {
 					q.AddAfter(wholeCluster(), debounce)
 				}
 			})
-			if err != nil {
-				return fmt.Errorf("watch %s: %w", kind, err)
+			if kind.table.hasSynced() || kind.listError.Load() != nil { // that happened before the subscription
+				q.Add(wholeCluster())
 			}
 		}
 		return nil

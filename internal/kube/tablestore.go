@@ -3,6 +3,8 @@
 package kube
 
 import (
+	"iter"
+	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,59 +20,70 @@ import (
 type anyTableStore interface {
 	toolscache.TransformingStore
 	toolscache.ReflectorBookmarkStore
-	store
+	graveyard
 	hasSynced() bool
+	// resourceVersion returns that of the last list or event.
+	resourceVersion() uint64
+	// existing yields the objects without the tombstones, and get finds one of those or returns nil.
+	existing() iter.Seq[client.Object]
 	get(client.ObjectKey) client.Object
+	// inEffect returns the objects and the tombstones, sorted by name, and putInto stores them in their field.
+	inEffect() []snapshot.Object
+	putInto(*snapshot.Objects, *snapshot.Tables)
+	// subscribe calls changed after an object was added or deleted, or has changed in more than its resource version.
+	// changed must not block.
 	subscribe(changed func(client.ObjectKey))
-	putInto(*snapshot.Tables)
 }
 
-// tableStore is the store of a client-go Reflector for one of the kinds in snapshot.Tables.
+// tableStore is the store of a client-go Reflector.
 //
 // An informer updates its store first, and calls its handlers later. A table that handlers maintain could thus lack a
 // write that the store has confirmed, and the next plan would assign its IP again. Here the table is the store, and
 // changes together with the resource version.
 type tableStore[T snapshot.TableObject] struct {
+	kind      string
 	transform toolscache.TransformFunc
-	// field finds the kind's table.
+	// field finds the kind's table. It is nil if the kind has a list in snapshot.Objects instead.
 	field func(*snapshot.Tables) *snapshot.Table[T]
 	// listed is called after each list.
 	listed func()
 
-	mu          sync.Mutex // guards the rest
-	objects     snapshot.Table[T]
-	version     string
-	synced      bool
+	mu      sync.Mutex // guards the rest
+	objects snapshot.Table[T]
+	version string
+	synced  bool
+	// tombstones are the deleted objects that stay in effect. It is nil if the kind has none; see tombstones.go.
+	tombstones  map[snapshot.Name]T
 	subscribers []func(client.ObjectKey)
 }
 
-// newTableStore returns the store for a kind, or nil if snapshot.Tables has no table for it.
-func newTableStore(kind client.Object, transform toolscache.TransformFunc, listed func()) anyTableStore {
-	switch kind.(type) {
-	case *corev1.Service:
-		return storeFor(transform, listed, func(t *snapshot.Tables) *snapshot.Table[*corev1.Service] {
+// newTableStore returns the store for a kind.
+func newTableStore(kind string, transform toolscache.TransformFunc, listed func()) anyTableStore {
+	switch kind {
+	case "Service":
+		return storeFor(kind, transform, listed, func(t *snapshot.Tables) *snapshot.Table[*corev1.Service] {
 			return &t.Services
 		})
-	case *discoveryv1.EndpointSlice:
-		return storeFor(transform, listed, func(t *snapshot.Tables) *snapshot.Table[*discoveryv1.EndpointSlice] {
+	case "EndpointSlice":
+		return storeFor(kind, transform, listed, func(t *snapshot.Tables) *snapshot.Table[*discoveryv1.EndpointSlice] {
 			return &t.EndpointSlices
 		})
-	case *v1beta1.ServiceL2Status:
-		return storeFor(transform, listed, func(t *snapshot.Tables) *snapshot.Table[*v1beta1.ServiceL2Status] {
+	case "ServiceL2Status":
+		return storeFor(kind, transform, listed, func(t *snapshot.Tables) *snapshot.Table[*v1beta1.ServiceL2Status] {
 			return &t.L2Statuses
 		})
-	case *v1beta1.ServiceBGPStatus:
-		return storeFor(transform, listed, func(t *snapshot.Tables) *snapshot.Table[*v1beta1.ServiceBGPStatus] {
+	case "ServiceBGPStatus":
+		return storeFor(kind, transform, listed, func(t *snapshot.Tables) *snapshot.Table[*v1beta1.ServiceBGPStatus] {
 			return &t.BGPStatuses
 		})
 	}
-	return nil
+	return storeFor[snapshot.Object](kind, transform, listed, nil)
 }
 
 func storeFor[T snapshot.TableObject](
-	transform toolscache.TransformFunc, listed func(), field func(*snapshot.Tables) *snapshot.Table[T],
+	kind string, transform toolscache.TransformFunc, listed func(), field func(*snapshot.Tables) *snapshot.Table[T],
 ) *tableStore[T] {
-	return &tableStore[T]{transform: transform, listed: listed, field: field}
+	return &tableStore[T]{kind: kind, transform: transform, listed: listed, field: field}
 }
 
 // Transformer implements toolscache.TransformingStore. The Reflector applies it to a streaming list as that arrives.
@@ -128,6 +141,7 @@ func (s *tableStore[T]) apply(version string, objects snapshot.Table[T]) {
 	s.objects = objects
 	s.version = version
 	s.synced = true
+	s.updateTombstones(before)
 	subscribers := s.subscribers
 	s.mu.Unlock()
 
@@ -148,19 +162,20 @@ func (s *tableStore[T]) table() snapshot.Table[T] {
 	return s.objects
 }
 
-// LastStoreSyncResourceVersion implements store.
-func (s *tableStore[T]) LastStoreSyncResourceVersion() string {
+func (s *tableStore[T]) resourceVersion() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.version
+	return parseVersion(s.version)
 }
 
-// List implements store.
-func (s *tableStore[T]) List() (items []any) {
-	for obj := range s.table().Values() {
-		items = append(items, obj)
+func (s *tableStore[T]) existing() iter.Seq[client.Object] {
+	return func(yield func(client.Object) bool) {
+		for obj := range s.table().Values() {
+			if !yield(obj) {
+				return
+			}
+		}
 	}
-	return items
 }
 
 func (s *tableStore[T]) hasSynced() bool {
@@ -183,4 +198,21 @@ func (s *tableStore[T]) subscribe(changed func(client.ObjectKey)) {
 	s.subscribers = append(s.subscribers, changed)
 }
 
-func (s *tableStore[T]) putInto(t *snapshot.Tables) { *s.field(t) = s.table() }
+func (s *tableStore[T]) inEffect() []snapshot.Object {
+	table := s.withTombstones()
+	objs := make([]snapshot.Object, 0, table.Len())
+	for obj := range table.Values() {
+		objs = append(objs, obj)
+	}
+	return objs
+}
+
+func (s *tableStore[T]) putInto(objs *snapshot.Objects, tables *snapshot.Tables) {
+	if s.field != nil {
+		*s.field(tables) = s.withTombstones()
+		return
+	}
+	lists := objs.Lists()
+	i := slices.IndexFunc(lists, func(list snapshot.List) bool { return list.Kind == s.kind })
+	lists[i].Set(s.inEffect())
+}

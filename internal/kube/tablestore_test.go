@@ -52,7 +52,7 @@ func TestTableShowsOwnWrites(t *testing.T) {
 
 		written := testService("web", "192.0.2.1")
 		written.ResourceVersion = "2"
-		f.cache.noteWrite(written)
+		f.cache.NoteWrite(written)
 		time.AfterFunc(time.Second, func() { f.kinds["services"].Modify(written.DeepCopy()) })
 		if got := f.services(t).Get(snapshot.NameOf(written)); len(snapshot.Assigned(got)) != 1 {
 			t.Errorf("read version %s, without the IP of version 2", got.ResourceVersion)

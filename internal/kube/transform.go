@@ -27,7 +27,7 @@ import (
 // heraldctl dump writes stripped objects to files that users share. Annotations that Herald does not read must
 // therefore be removed: kubectl's last-applied-configuration contains a copy of the object, including any password.
 //
-// Informers transform the objects of a list twice, so these functions must be idempotent.
+// The objects of a streaming list are transformed twice, so these functions must be idempotent.
 
 // stripMeta removes the annotations, managed fields and owner references.
 func stripMeta(m *metav1.ObjectMeta) {

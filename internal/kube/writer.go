@@ -54,7 +54,7 @@ var errPruned = errors.New("the API server pruned the patch")
 type Writer struct {
 	// client reads Services from the cache.
 	client client.Client
-	// wrote is called with each object that the Writer has written; see Cache.noteWrite.
+	// wrote is called with each object that the Writer has written; see Cache.NoteWrite.
 	wrote   func(client.Object)
 	events  record.EventRecorder
 	metrics *telemetry.ClientMetrics
@@ -88,7 +88,7 @@ func NewWriter(c client.Client, cache *Cache, o WriterOptions) *Writer {
 	}
 	return &Writer{
 		client:      c,
-		wrote:       cache.noteWrite,
+		wrote:       cache.NoteWrite,
 		events:      o.Events,
 		metrics:     o.Metrics,
 		log:         o.Log,
