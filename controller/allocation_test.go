@@ -28,8 +28,10 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/memory"
+	"github.com/heraldlb/herald/internal/kube/servers"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/kube/writer"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -44,7 +46,7 @@ type fakeCluster struct {
 	tables   snapshot.Tables // of the last read
 	err      error           // of each list
 	written  []string        // kind and name
-	outcome  kube.Outcome
+	outcome  writer.Outcome
 	steps    []string // other requests
 	inFlight []status.InFlight
 	fail     map[string]error
@@ -74,7 +76,7 @@ func (f *fakeCluster) step(what string) error {
 	return f.fail[what]
 }
 
-func (f *fakeCluster) Apply(_ context.Context, writes []status.Write) kube.Outcome {
+func (f *fakeCluster) Apply(_ context.Context, writes []status.Write) writer.Outcome {
 	for _, w := range writes {
 		f.written = append(f.written, w.Object.GetName())
 	}
@@ -294,7 +296,7 @@ func TestReconcileReportsTakeoverFailure(t *testing.T) {
 
 func TestReconcileContinuesAfterWriteFailure(t *testing.T) {
 	t.Parallel()
-	f := &fakeCluster{outcome: kube.Outcome{Failed: 1, Err: errors.New("refused"), RequeueAfter: time.Second}}
+	f := &fakeCluster{outcome: writer.Outcome{Failed: 1, Err: errors.New("refused"), RequeueAfter: time.Second}}
 	c := newController(f)
 	again, err := reconcileOnce(t, c)
 	if again != time.Second || err != nil {
@@ -400,7 +402,7 @@ func TestReconcileKeepsIPsWhilePoolsAreRecreated(t *testing.T) {
 
 func TestOptions(t *testing.T) {
 	t.Parallel()
-	good := Options{Options: snapshot.Options{Namespace: ns}, Ports: kube.Ports{Metrics: 9120, Health: 17472}}
+	good := Options{Options: snapshot.Options{Namespace: ns}, Ports: servers.Ports{Metrics: 9120, Health: 17472}}
 	if err := good.validate(); err != nil {
 		t.Errorf("good options: %v", err)
 	}

@@ -19,10 +19,10 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/kube/writer"
 )
 
 // allocatedCluster is a reconciler with a cache of many Services, which all have their IPs.
@@ -89,9 +89,9 @@ func (c *allocatedCluster) Read(context.Context, []client.Object) (snapshot.Obje
 
 func (*allocatedCluster) ResolveInFlight(context.Context) error { return nil }
 
-func (c *allocatedCluster) Apply(_ context.Context, writes []status.Write) kube.Outcome {
+func (c *allocatedCluster) Apply(_ context.Context, writes []status.Write) writer.Outcome {
 	c.writes = writes
-	return kube.Outcome{}
+	return writer.Outcome{}
 }
 
 func (c *allocatedCluster) reconcile() {

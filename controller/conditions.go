@@ -10,7 +10,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -129,7 +128,7 @@ func (p *conditionPlanner) mayReword() bool {
 	if p.rewordings.Take(p.debounce.now, p.rewordingCost) {
 		return true
 	}
-	p.debounce.requeueAfter = kube.Sooner(p.debounce.requeueAfter, announce.Debounce)
+	p.debounce.requeueAfter = pace.Sooner(p.debounce.requeueAfter, announce.Debounce)
 	return false
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -56,7 +56,7 @@ func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.D
 		c := cs.byID[svc.ID]
 		svc.Contested = c != nil && now.Before(c.pausedUntil) && slices.ContainsFunc(svc.Assigned, c.isForeign)
 		if svc.Contested {
-			expiry = kube.Sooner(expiry, c.pausedUntil.Sub(now))
+			expiry = pace.Sooner(expiry, c.pausedUntil.Sub(now))
 		}
 	}
 	return expiry

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/kube"
 )
 
 // subject is something whose state is debounced: a condition of a Service, or the liveness of a node. With both
@@ -50,7 +50,7 @@ func (d *debouncer) observe(id subject, code reason.Code, delay time.Duration) (
 	if remaining <= 0 {
 		return true
 	}
-	d.requeueAfter = kube.Sooner(d.requeueAfter, remaining)
+	d.requeueAfter = pace.Sooner(d.requeueAfter, remaining)
 	return false
 }
 

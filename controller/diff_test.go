@@ -39,6 +39,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/kube/writer"
 )
 
 var (
@@ -135,7 +136,7 @@ func (c *editedCluster) list(kind string) snapshot.List {
 }
 
 // Apply implements writer.
-func (c *editedCluster) Apply(_ context.Context, writes []status.Write) kube.Outcome {
+func (c *editedCluster) Apply(_ context.Context, writes []status.Write) writer.Outcome {
 	for _, w := range writes {
 		if w.Create {
 			continue // the controller's ConfigurationState
@@ -153,7 +154,7 @@ func (c *editedCluster) Apply(_ context.Context, writes []status.Write) kube.Out
 		items[indexOfObject(items, next)] = next
 		list.Set(items)
 	}
-	return kube.Outcome{}
+	return writer.Outcome{}
 }
 
 func (c *editedCluster) noteLost(before, after *corev1.Service) {

@@ -7,7 +7,7 @@
 // reconciler maps all its watches to one key, so that a reconcile takes a snapshot of everything, plans, and writes the
 // difference. The main one is in allocation.go:
 //
-//	cache -> snapshot.Build -> ipam.Plan -> status.Controller -> kube.Writer
+//	cache -> snapshot.Build -> ipam.Plan -> status.Controller -> writer.Writer
 //
 // The others run beside it, so that none of them delays the assignment of IPs:
 //

@@ -13,9 +13,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/kube/writer"
 )
 
 func TestReconcileTakesOverBeforeTheFirstPlan(t *testing.T) {
@@ -63,7 +63,7 @@ func TestReconcileTakesOverBeforeTheFirstPlan(t *testing.T) {
 
 func TestLeaderStopsAfterLosingJournal(t *testing.T) {
 	t.Parallel()
-	f := &fakeCluster{outcome: kube.Outcome{Err: fmt.Errorf("write: %w", journal.ErrLost)}}
+	f := &fakeCluster{outcome: writer.Outcome{Err: fmt.Errorf("write: %w", journal.ErrLost)}}
 	c := newController(f)
 	ctx, resign := context.WithCancelCause(t.Context())
 	defer resign(nil)

@@ -164,8 +164,8 @@ func (r *replica) catchUp(a *apiServer) {
 	r.reservations.advance(&a.reservations, r.reservations.lag(&a.reservations))
 }
 
-// takeOver performs one step of becoming the leader, like kube.Writer.TakeOver and kube.Cache.CatchUp. It returns false
-// if no step was left.
+// takeOver performs one step of becoming the leader, like writer.Writer.TakeOver and kube.Cache.CatchUp. It returns
+// false if no step was left.
 func (r *replica) takeOver(w *world, d randomizer) bool {
 	switch {
 	case r.caughtUp:
@@ -190,7 +190,7 @@ func (r *replica) takeOver(w *world, d randomizer) bool {
 	return true
 }
 
-// resolveInFlight determines the outcome of writes that got no response, like kube.Writer.ResolveInFlight.
+// resolveInFlight determines the outcome of writes that got no response, like writer.Writer.ResolveInFlight.
 func (r *replica) resolveInFlight(w *world) {
 	for _, e := range r.journal.InFlight() {
 		if w.mutations.skipResolveInFlight {
@@ -370,7 +370,7 @@ func (r *replica) write(w *world, pick int, f delivery) {
 		if err == nil {
 			r.services.advanceTo(&w.services, after)
 		}
-		switch { // as kube.Writer does
+		switch { // as writer.Writer does
 		case !write.ChangesIPs:
 		case err == nil, errors.Is(err, errNotFound):
 			r.journal.MarkResolved(obj.UID, obj.ResourceVersion)

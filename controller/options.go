@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/servers"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -36,7 +36,7 @@ type Options struct {
 	ChartValuesHash string
 
 	// Ports are for metrics, health checks and profiles.
-	Ports kube.Ports
+	Ports servers.Ports
 }
 
 // validate returns an error that names the flag that is wrong, if any.

@@ -22,11 +22,11 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/memory"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/kube/writer"
 )
 
 // slipCluster runs a controller that reconciles after each edit, and whenever it has asked to.
@@ -71,8 +71,8 @@ func (c *slipCluster) CatchUp(_ context.Context, kinds []client.Object) error {
 	return c.onCatchUp()
 }
 
-// Apply implements writer, for Services only.
-func (c *slipCluster) Apply(_ context.Context, writes []status.Write) kube.Outcome {
+// Apply implements allocationWriter, for Services only.
+func (c *slipCluster) Apply(_ context.Context, writes []status.Write) writer.Outcome {
 	for _, w := range writes {
 		before, isService := w.Object.(*corev1.Service)
 		if !isService || c.rejecting {
@@ -89,7 +89,7 @@ func (c *slipCluster) Apply(_ context.Context, writes []status.Write) kube.Outco
 			c.changes = append(c.changes, line)
 		}
 	}
-	return kube.Outcome{}
+	return writer.Outcome{}
 }
 
 func isClearAssignment(e status.Event) bool { return e.Reason == api.EventClearAssignment }

@@ -30,6 +30,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/chartobject"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/memory"
+	"github.com/heraldlb/herald/internal/kube/servers"
+	"github.com/heraldlb/herald/internal/kube/writer"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -78,7 +80,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 			return fmt.Errorf("set up %T: %w", reconciler, err)
 		}
 	}
-	err = kube.AddServers(ctx, mgr, cfg, o.Ports, kube.Endpoints{
+	err = servers.Add(ctx, mgr, cfg, o.Ports, servers.Endpoints{
 		ReadyChecks: map[string]healthz.Checker{
 			"cache": objects.SyncedChecker(readinessKinds()),
 			"chart": chart.checkAccepted,
@@ -231,8 +233,8 @@ func (r *replica) newOtherReconcilers() []reconciler {
 }
 
 // newWriter returns a Writer whose events come from the named source. allocations is nil if it changes no IPs.
-func (r *replica) newWriter(eventSource string, allocations *journal.Journal) *kube.Writer {
-	return kube.NewWriter(r.mgr.GetClient(), r.cache, kube.WriterOptions{
+func (r *replica) newWriter(eventSource string, allocations *journal.Journal) *writer.Writer {
+	return writer.New(r.mgr.GetClient(), r.cache, writer.Options{
 		Events:  r.recorderFor(eventSource),
 		Journal: allocations,
 		Metrics: r.metrics.Client,

@@ -12,8 +12,8 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/kube/writer"
 )
 
 // sweepFixture is a cluster in which each node has a ServiceBGPStatus.
@@ -38,12 +38,12 @@ func (s *sweepFixture) List(_ context.Context, list client.ObjectList, _ ...clie
 	return nil
 }
 
-func (s *sweepFixture) Apply(_ context.Context, writes []status.Write) kube.Outcome {
+func (s *sweepFixture) Apply(_ context.Context, writes []status.Write) writer.Outcome {
 	s.deleted = nil
 	for _, w := range writes {
 		s.deleted = append(s.deleted, w.Object.GetName())
 	}
-	return kube.Outcome{}
+	return writer.Outcome{}
 }
 
 func TestSweep(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
-	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/servers"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -34,7 +34,7 @@ type Options struct {
 	PodName string
 
 	// Ports are for metrics, health checks and profiles.
-	Ports kube.Ports
+	Ports servers.Ports
 
 	// GossipBindAddr and GossipBindPort are where memberlist listens. The
 	// other speakers must reach the same port. Required.

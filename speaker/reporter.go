@@ -28,6 +28,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/kube/writer"
 	"github.com/heraldlb/herald/internal/sleep"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
@@ -63,7 +64,7 @@ func reportKinds() []client.Object {
 // reportReconciler brings the status objects of this node up to date.
 type reportReconciler struct {
 	cache  *kube.Cache
-	writer *kube.Writer
+	writer *writer.Writer
 
 	opts    Options
 	notify  signals
@@ -129,10 +130,10 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	r.metrics.Client.Rejected.Store(len(configErrors) > 0)
 	writes, retryAfter := r.rateLimit(writes)
 	if r.reports.NeedsReach() {
-		retryAfter = kube.Sooner(retryAfter, kernelPollInterval)
+		retryAfter = pace.Sooner(retryAfter, kernelPollInterval)
 	}
 	outcome := r.writer.Apply(ctx, writes) // it logs failed writes, and asks for a retry
-	return ctrl.Result{RequeueAfter: kube.Sooner(retryAfter, outcome.RequeueAfter)}, nil
+	return ctrl.Result{RequeueAfter: pace.Sooner(retryAfter, outcome.RequeueAfter)}, nil
 }
 
 // rateLimit drops the write of the ConfigurationState if its budget is used up. It then also returns when to retry.

@@ -327,7 +327,7 @@ func (w *world) start(name model.NodeName) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if err := s.setupWithManager(w.t.Context(), mgr); err != nil {
+	if err := s.setupWithManager(mgr); err != nil {
 		w.t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(w.t.Context())

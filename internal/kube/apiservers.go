@@ -45,10 +45,10 @@ func (a *apiServers) pick() (string, bool) {
 // follow keeps the addresses up to date until ctx ends. It keeps the last addresses while it cannot read any.
 func (a *apiServers) follow(ctx context.Context, reader client.Reader) error {
 	for {
-		pause := resyncPeriod
+		pause := ResyncPeriod
 		addresses, err := listAPIServers(ctx, reader)
 		if err != nil {
-			pause = pollInterval // the informers report what is wrong with the API server
+			pause = PollInterval // the informers report what is wrong with the API server
 		} else if len(addresses) > 0 {
 			a.addresses.Store(&addresses)
 		}

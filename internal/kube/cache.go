@@ -62,7 +62,9 @@ func newCache(apiClient client.WithWatch, selection Selection, log *slog.Logger)
 
 // NewSibling returns another cache that uses the same connection. A cache has one selector for each kind, so a second
 // selection of the same kind needs a second cache. The caller adds it to the Manager.
-func (c *Cache) NewSibling(selection Selection) *Cache { return newCache(c.apiClient, selection, c.log) }
+func (c *Cache) NewSibling(selection Selection) *Cache {
+	return newCache(c.apiClient, selection, c.log)
+}
 
 // addKind creates the table of a kind, and its reflector.
 func (c *Cache) addKind(obj client.Object, selection cache.ByObject) {

@@ -50,7 +50,7 @@ func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
 // to date may never reach it. And after a restore, a cache that is out of date may be far beyond it. So catchUp
 // compares the objects.
 func (c *Cache) catchUp(ctx context.Context, kind *cachedKind, namespace string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout) // for the list, and for the events
+	ctx, cancel := context.WithTimeout(ctx, 2*RequestTimeout) // for the list, and for the events
 	defer cancel()
 	written, _ := kind.written.get()
 	before := cachedVersions(kind.table, namespace)
@@ -160,7 +160,7 @@ func (c *Cache) NoteWrite(obj client.Object) {
 func (c *Cache) awaitOwnWrites(ctx context.Context, kind *cachedKind) error {
 	version, at := kind.written.get()
 	for kind.table.resourceVersion() < version {
-		if time.Since(at) > requestTimeout {
+		if time.Since(at) > RequestTimeout {
 			return c.catchUp(ctx, kind, metav1.NamespaceAll)
 		}
 		if !sleep.For(ctx, catchUpPoll) {

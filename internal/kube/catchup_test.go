@@ -169,7 +169,7 @@ func TestListShowsOwnWrites(t *testing.T) {
 
 		f.cache.NoteWrite(pooled("a", "1000"))
 		f.cache.apiReader = livePool{version: "3"}
-		wantWait("etcd is restored from a backup", &v1beta1.IPAddressPoolList{}, requestTimeout)
+		wantWait("etcd is restored from a backup", &v1beta1.IPAddressPoolList{}, RequestTimeout)
 		f.cache.apiReader = livePool{err: errors.New("it asks again")}
 		wantWait("after a look at the API server", &v1beta1.IPAddressPoolList{}, 0)
 	})

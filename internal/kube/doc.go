@@ -2,12 +2,11 @@
 
 // Package kube extends controller-runtime for the controller, the speaker and heraldctl.
 //
-//	any event --> Source (one key) --> Reconcile: Read --> plan --> Writer.Apply
+//	any event --> Source (one key) --> Reconcile: Read --> plan --> package writer
 //
 // A reconciler maps all its watches to one key (source.go, queue.go). Read takes a snapshot from the Manager's cache,
 // which keeps only the fields that planners use (selection.go, transform.go). The reconciler plans what differs from
-// its last snapshot, and from time to time everything (fullplan.go). Writer sends the writes, and backs off for each
-// object separately.
+// its last snapshot, and from time to time everything (fullplan.go).
 //
 // NewManager plugs these into controller-runtime's extension points
 // (docs/development/design.md#extensions-to-controller-runtime):

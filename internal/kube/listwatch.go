@@ -70,7 +70,7 @@ func atLatestVersion(o metav1.ListOptions) metav1.ListOptions {
 	return o
 }
 
-// retryUntilServed calls try every pollInterval for as long as the CRD is missing or the API server is unreachable.
+// retryUntilServed calls try every PollInterval for as long as the CRD is missing or the API server is unreachable.
 // The reflector's own backoff grows to a minute, which is too slow when Herald and its CRDs are installed together, or
 // when a node's link comes back.
 func retryUntilServed[T any](ctx context.Context, onListResult func(error), try func() (T, error)) (T, error) {
@@ -78,7 +78,7 @@ func retryUntilServed[T any](ctx context.Context, onListResult func(error), try 
 		v, err := try()
 		onListResult(err)
 		retry := apierrors.IsNotFound(err) || isUnreachable(err)
-		if !retry || !sleep.For(ctx, pollInterval) {
+		if !retry || !sleep.For(ctx, PollInterval) {
 			return v, err
 		}
 	}

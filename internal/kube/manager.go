@@ -30,7 +30,7 @@ type ManagerOptions struct {
 // server.
 //
 // It sets the scheme, the logger, and the extension points listed in the package comment. It disables
-// controller-runtime's metrics server in favour of AddServers.
+// controller-runtime's metrics server in favour of servers.Add.
 func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent = o.UserAgent

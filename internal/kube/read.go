@@ -52,7 +52,7 @@ func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 	case err == nil:
 		return reconcile.Result{RequeueAfter: requeueAfter}, nil
 	case errors.As(err, new(*NotSyncedError)), errors.Is(err, context.Canceled):
-		return reconcile.Result{RequeueAfter: retryFirst}, nil
+		return reconcile.Result{RequeueAfter: RetryFirst}, nil
 	}
 	return reconcile.Result{}, err
 }

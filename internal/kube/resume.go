@@ -89,7 +89,7 @@ func hasVersion(ctx context.Context, lister cache.ListerWithContext, version str
 func retryUntilAdmitted[T any](ctx context.Context, try func() (T, error)) (T, error) {
 	for {
 		v, err := try()
-		if !apierrors.IsTooManyRequests(err) || !sleep.For(ctx, pollInterval) {
+		if !apierrors.IsTooManyRequests(err) || !sleep.For(ctx, PollInterval) {
 			return v, err
 		}
 	}

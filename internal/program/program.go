@@ -20,7 +20,7 @@ import (
 	"k8s.io/klog/v2"
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/servers"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -113,7 +113,7 @@ func Version(version string) *cobra.Command {
 }
 
 // ServeFlags adds the flags that select the Services to serve, and the ports for metrics, health and profiles.
-func ServeFlags(cmd *cobra.Command, which *snapshot.Options, o *kube.Ports) {
+func ServeFlags(cmd *cobra.Command, which *snapshot.Options, o *servers.Ports) {
 	f := cmd.Flags()
 	f.StringVar(&which.Namespace, "namespace", os.Getenv("METALLB_NAMESPACE"),
 		"Herald's namespace [METALLB_NAMESPACE]")

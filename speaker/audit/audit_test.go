@@ -19,8 +19,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/announcedtest"
 	"github.com/heraldlb/herald/speaker/announced"
-	"github.com/heraldlb/herald/speaker/announced/announcedtest"
 	"github.com/heraldlb/herald/speaker/audit"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/netlink"
-	"github.com/heraldlb/herald/speaker/announced/announcedtest"
+	"github.com/heraldlb/herald/internal/testing/announcedtest"
 	"github.com/heraldlb/herald/speaker/report"
 )
 

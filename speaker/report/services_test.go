@@ -16,8 +16,8 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/testing/announcedtest"
 	"github.com/heraldlb/herald/speaker/announced"
-	"github.com/heraldlb/herald/speaker/announced/announcedtest"
 	"github.com/heraldlb/herald/speaker/report"
 )
 

@@ -22,6 +22,14 @@ func Earlier(a, b time.Time) time.Time {
 	return a
 }
 
+// Sooner returns the shorter of two delays, where 0 stands for never.
+func Sooner(a, b time.Duration) time.Duration {
+	if a == 0 || (b != 0 && b < a) {
+		return b
+	}
+	return a
+}
+
 // Later returns the later of two times.
 func Later(a, b time.Time) time.Time {
 	if b.After(a) {

@@ -23,7 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Write is one API request that brings an object to its desired state. kube.Writer sends it.
+// Write is one API request that brings an object to its desired state. writer.Writer sends it.
 type Write struct {
 	// Object is the object as it was read. It is shared with the cache and must not be changed.
 	Object snapshot.Object

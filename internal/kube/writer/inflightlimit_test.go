@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+package writer
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -112,7 +113,7 @@ func (o *outage) reconcileFor(limit time.Duration) {
 func (o *outage) checkRecovery() {
 	o.t.Helper()
 	o.server.fault = nil
-	o.reconcileFor(2 * resyncPeriod)
+	o.reconcileFor(2 * kube.ResyncPeriod)
 	if len(o.pending) > 0 || len(o.InFlight()) > 0 {
 		o.t.Errorf("after the repair, %d writes are pending, and %d in flight", len(o.pending), len(o.InFlight()))
 	}
@@ -126,7 +127,7 @@ func TestWebhookDown(t *testing.T) {
 		settle, wait time.Duration
 	}{
 		"it refuses connections": {webhookRefuses, time.Second, time.Second},
-		"it hangs":               {webhookHangs, 15 * time.Minute, 3 * requestTimeout},
+		"it hangs":               {webhookHangs, 15 * time.Minute, 3 * kube.RequestTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -178,7 +179,7 @@ func TestRefusedDryRunResolvesNothing(t *testing.T) {
 		o := newOutage(t, dryRunThreshold, webhookRefuses)
 		o.reconcileFor(time.Millisecond)
 		o.server.fault = func(context.Context, bool) error { return apierrors.NewBadRequest("denied") }
-		o.reconcileFor(retryMax)
+		o.reconcileFor(kube.RetryMax)
 		if got := len(o.InFlight()); got != dryRunThreshold {
 			t.Errorf("%d writes in flight, want %d", got, dryRunThreshold)
 		}

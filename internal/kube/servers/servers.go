@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+// Package servers adds the health and metrics ports of a component to its Manager.
+package servers
 
 import (
 	"context"
@@ -43,12 +44,12 @@ type Endpoints struct {
 	OpenPages map[string]http.HandlerFunc
 }
 
-// AddServers opens the health and metrics ports, and adds their servers to a Manager. cfg is the configuration that was
-// passed to NewManager.
+// Add opens the health and metrics ports, and adds their servers to a Manager. cfg is the configuration that was
+// passed to kube.NewManager.
 //
 // These servers replace the Manager's built-in ones, which accept an unlimited number of connections (see
 // TestLibraryServerHasNoLimit). A limit is needed because a speaker's ports are exposed on the node's network.
-func AddServers(ctx context.Context, mgr manager.Manager, cfg *rest.Config, ports Ports, endpoints Endpoints) error {
+func Add(ctx context.Context, mgr manager.Manager, cfg *rest.Config, ports Ports, endpoints Endpoints) error {
 	add := func(name string, port uint16, secure *tls.Config, handler http.Handler) error {
 		server, err := telemetry.NewServer(ctx, fmt.Sprintf(":%d", port), secure, handler)
 		if err != nil {

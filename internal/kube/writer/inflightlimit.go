@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+package writer
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -65,7 +66,7 @@ func (w *Writer) dryRun(ctx context.Context, write *status.Write) error {
 	if !write.ChangesIPs {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kube.RequestTimeout)
 	defer cancel()
 	patch := client.RawPatch(write.PatchType, write.Patch)
 	return w.client.Status().Patch(ctx, blank(write.Object), patch, client.DryRunAll)

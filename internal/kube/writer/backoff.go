@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+package writer
 
 import (
 	"errors"
@@ -18,6 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -27,8 +29,8 @@ const (
 	// minorInterval is the shortest time between two writes of an object that only update counters.
 	minorInterval = time.Second
 
-	// refusedPerRetry limits the retries of rejected writes to about this many per retryMax. For example, if an
-	// admission webhook rejects writes to 1,000 Services, each backs off for up to ten times retryMax.
+	// refusedPerRetry limits the retries of rejected writes to about this many per kube.RetryMax. For example, if an
+	// admission webhook rejects writes to 1,000 Services, each backs off for up to ten times kube.RetryMax.
 	refusedPerRetry = 100
 
 	// conflictsBeforeFallback is the number of consecutive conflicts tolerated before a write is replaced by its
@@ -36,7 +38,7 @@ const (
 	conflictsBeforeFallback = 2
 
 	// The Writer reverts another controller's changes to an object immediately, up to driftBurst times. Then it backs
-	// off from retryFirst up to driftMax, until the other controller has left the object alone for twice driftMax.
+	// off from kube.RetryFirst up to driftMax, until the other controller has left the object alone for twice driftMax.
 	driftBurst = 3
 	driftMax   = 15 * time.Second
 )
@@ -116,14 +118,14 @@ func retryDelay(err error, failures, waiting int) time.Duration {
 	isNetworkError := errors.As(err, new(net.Error))
 	switch {
 	case isConflict(err):
-		return exponential(retrySoon, failures, retryMax)
+		return exponential(kube.RetrySoon, failures, kube.RetryMax)
 	case isNetworkError && errors.Is(err, syscall.ETIMEDOUT):
-		return exponential(retryFirst, failures, pollInterval)
+		return exponential(kube.RetryFirst, failures, kube.PollInterval)
 	case isNetworkError:
-		return exponential(retryFirst, failures, retryMax)
+		return exponential(kube.RetryFirst, failures, kube.RetryMax)
 	}
-	limit := max(retryMax, retryMax*time.Duration(waiting)/refusedPerRetry)
-	return exponential(retryFirst, failures, min(limit, resyncPeriod))
+	limit := max(kube.RetryMax, kube.RetryMax*time.Duration(waiting)/refusedPerRetry)
+	return exponential(kube.RetryFirst, failures, min(limit, kube.ResyncPeriod))
 }
 
 // due returns the writes that may be sent now, and the shortest wait of the others, or 0 if there are none. It
@@ -142,7 +144,7 @@ func (w *Writer) due(writes []status.Write, now time.Time) (due []status.Write, 
 		}
 		switch wait := w.remainingWait(id, write, now); {
 		case wait > 0:
-			next = Sooner(next, wait)
+			next = pace.Sooner(next, wait)
 		case w.backoffs[id].refused:
 			retries = append(retries, *write)
 		default:
@@ -188,7 +190,7 @@ func (w *Writer) noteFailure(id objectID, write *status.Write, err error, now ti
 	delay := retryDelay(err, failures, len(w.backoffs))
 	w.backoffs[id] = backoff{until: now.Add(delay), failures: failures + 1, refused: !isConflict(err)}
 	if write.Fallback != nil {
-		return min(delay, retrySoon)
+		return min(delay, kube.RetrySoon)
 	}
 	return delay
 }
@@ -199,7 +201,7 @@ func (w *Writer) noteRevert(id objectID, write *status.Write, now time.Time) {
 	key := instance{objectID: id, uid: write.Object.GetUID()}
 	drift := driftBackoff{until: now, reverts: w.drifts[key].reverts + 1}
 	if drift.reverts >= driftBurst {
-		drift.until = now.Add(exponential(retryFirst, drift.reverts-driftBurst, driftMax))
+		drift.until = now.Add(exponential(kube.RetryFirst, drift.reverts-driftBurst, driftMax))
 	}
 	w.drifts[key] = drift
 	if drift.reverts == driftBurst {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+package writer
 
 import (
 	"context"
@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -124,7 +125,7 @@ type writerFixture struct {
 func testWriter(api *fakeAPI) *writerFixture {
 	f := &writerFixture{api: api, events: record.NewFakeRecorder(1000)}
 	var mu sync.Mutex // guards written
-	f.Writer = NewWriter(api, &Cache{}, WriterOptions{
+	f.Writer = New(api, &kube.Cache{}, Options{
 		Events:  f.events,
 		Metrics: telemetry.NewControllerMetrics(nil).Client,
 		Log:     slog.New(slog.DiscardHandler),
@@ -185,7 +186,7 @@ func TestWriterConflictIsNotAFailure(t *testing.T) {
 		f := testWriter(&fakeAPI{})
 		f.api.setFail("a", conflict)
 		out := f.Apply(t.Context(), []status.Write{write("a"), write("b")})
-		want := Outcome{Written: 1, Conflicts: 1, RequeueAfter: retrySoon}
+		want := Outcome{Written: 1, Conflicts: 1, RequeueAfter: kube.RetrySoon}
 		if diff := cmp.Diff(want, out); diff != "" {
 			t.Errorf("outcome (-want +got):\n%s", diff)
 		}
@@ -215,21 +216,21 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 		all := []status.Write{write("a"), write("b")}
 		out := f.Apply(t.Context(), all)
 		oneFailed := out.Failed == 1 && out.Err != nil
-		if !oneFailed || out.Written != 1 || out.RequeueAfter != retryFirst {
+		if !oneFailed || out.Written != 1 || out.RequeueAfter != kube.RetryFirst {
 			t.Errorf("first Apply: %+v", out)
 		}
 		f.api.take()
-		time.Sleep(retryFirst / 2)
+		time.Sleep(kube.RetryFirst / 2)
 		out = f.Apply(t.Context(), all)
 		if diff := cmp.Diff([]string{"b"}, f.api.take()); diff != "" {
 			t.Errorf("requests while a waits (-want +got):\n%s", diff)
 		}
-		if out.RequeueAfter != retryFirst/2 {
-			t.Errorf("again in %v, want %v", out.RequeueAfter, retryFirst/2)
+		if out.RequeueAfter != kube.RetryFirst/2 {
+			t.Errorf("again in %v, want %v", out.RequeueAfter, kube.RetryFirst/2)
 		}
 		time.Sleep(out.RequeueAfter)
 		out = f.Apply(t.Context(), []status.Write{write("a")})
-		if out.Failed != 1 || out.RequeueAfter != 2*retryFirst {
+		if out.Failed != 1 || out.RequeueAfter != 2*kube.RetryFirst {
 			t.Errorf("second failure: %+v, want a wait twice as long", out)
 		}
 	})
@@ -239,7 +240,8 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 // longer.
 func TestRetryOfRefusedWrites(t *testing.T) {
 	t.Parallel()
-	for objects, want := range map[int]time.Duration{1: 20 * time.Second, 500: 100 * time.Second, 9000: resyncPeriod} {
+	delays := map[int]time.Duration{1: 20 * time.Second, 500: 100 * time.Second, 9000: kube.ResyncPeriod}
+	for objects, want := range delays {
 		if got := retryDelay(errors.New("refused"), 100, objects); got != want {
 			t.Errorf("%d objects wait for %v, want %v", objects, got, want)
 		}
@@ -391,7 +393,7 @@ func TestWriterTriesFallback(t *testing.T) {
 		out := f.Apply(t.Context(), []status.Write{replaces})
 		time.Sleep(out.RequeueAfter)
 		next := f.Apply(t.Context(), []status.Write{replaces})
-		if out.Written != 0 || out.RequeueAfter > retrySoon || next.Written != 1 {
+		if out.Written != 0 || out.RequeueAfter > kube.RetrySoon || next.Written != 1 {
 			t.Errorf("outcomes %+v and %+v", out, next)
 		}
 	})
@@ -469,7 +471,7 @@ func (e *electing) patchStatus(ctx context.Context, _ client.Object) error {
 
 func TestUrgentWrite(t *testing.T) {
 	t.Parallel()
-	for urgent, want := range map[bool]time.Duration{true: 2 * urgentTimeout, false: requestTimeout} {
+	for urgent, want := range map[bool]time.Duration{true: 2 * urgentTimeout, false: kube.RequestTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			w := testWriter(nil)
 			began := time.Now()

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+package writer
 
 import (
 	"context"
@@ -23,6 +23,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -143,7 +144,7 @@ func TestWriterAssignsNoIPWithoutJournal(t *testing.T) {
 		m.err = errors.New("timeout")
 		out := f.Apply(t.Context(), all)
 		if diff := cmp.Diff([]string{"pool"}, f.api.take()); diff != "" || out.Err == nil ||
-			out.RequeueAfter != retryFirst {
+			out.RequeueAfter != kube.RetryFirst {
 			t.Errorf("outcome %+v, requests (-want +got):\n%s", out, diff)
 		}
 		f.Apply(t.Context(), all)
@@ -151,7 +152,7 @@ func TestWriterAssignsNoIPWithoutJournal(t *testing.T) {
 			t.Errorf("%d tries at once, want 1", m.requests)
 		}
 		m.err = nil
-		time.Sleep(retryFirst)
+		time.Sleep(kube.RetryFirst)
 		f.api.take()
 		out = f.Apply(t.Context(), all)
 		if diff := cmp.Diff([]string{"a", "pool"}, sorted(f.api.take())); diff != "" || out.Err != nil {
@@ -180,7 +181,7 @@ func TestWriterCannotPersistFormerIPs(t *testing.T) {
 	m.err = errors.New("quota exceeded")
 	out := f.Apply(t.Context(), []status.Write{write("pool")})
 	reported := out.Err != nil && strings.Contains(log.String(), "quota exceeded")
-	if out.Written != 1 || out.RequeueAfter != retryMax || !reported {
+	if out.Written != 1 || out.RequeueAfter != kube.RetryMax || !reported {
 		t.Errorf("outcome %+v, log %q", out, log.String())
 	}
 }
@@ -214,7 +215,7 @@ func TestResolveInFlight(t *testing.T) {
 			if got := len(f.InFlight()) > 0; got != tt.open {
 				t.Fatalf("in flight: %v, want %v", inFlight(f.Writer), tt.open)
 			}
-			f.api.setFail("get", &NotSyncedError{})
+			f.api.setFail("get", &kube.NotSyncedError{})
 			if err := f.ResolveInFlight(t.Context()); (err != nil) != tt.open {
 				t.Errorf("resolve without a cache: %v", err)
 			}
@@ -241,7 +242,7 @@ func TestRefusedAfterLostResponse(t *testing.T) {
 		second := assignment("a")
 		second.Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
 		f.api.setFail("a", apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, "a", nil))
-		time.Sleep(retryMax)
+		time.Sleep(kube.RetryMax)
 		f.api.take()
 		f.Apply(t.Context(), []status.Write{second})
 		if len(f.api.take()) != 1 {

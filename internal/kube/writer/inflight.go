@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+package writer
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -32,7 +33,7 @@ import (
 // previous leader may have in flight. After an error it may be called again; after success it does nothing. The Writer
 // must have a journal.
 func (w *Writer) TakeOver(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kube.RequestTimeout)
 	defer cancel()
 	return w.journal.Take(ctx)
 }
@@ -43,7 +44,7 @@ func (w *Writer) commit(ctx context.Context, writes []status.Write) error {
 	if w.journal == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	err := w.journal.Commit(ctx, writes)
 	changesIPs := slices.ContainsFunc(writes, func(write status.Write) bool { return write.ChangesIPs })

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package kube
+// Package writer sends planned writes to the API server. It backs off for each object separately, and records the
+// writes that change IPs in the journal first.
+package writer
 
 import (
 	"context"
@@ -17,6 +19,8 @@ import (
 	"k8s.io/client-go/tools/record"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -32,8 +36,8 @@ const (
 	maxBatch = 400
 	// An urgent patch is abandoned after urgentTimeout and resent, up to urgentTries times. Such patches report a dead
 	// node, which may have been the etcd leader. etcd drops writes during an election, and takes seven seconds to
-	// return an error. Together the attempts outlast silenceLimit, so a dead connection is replaced before the last
-	// one.
+	// return an error. Together the attempts outlast kube's silenceLimit, so a dead connection is replaced before the
+	// last one.
 	urgentTimeout = time.Second
 	urgentTries   = 5
 )
@@ -54,7 +58,7 @@ var errPruned = errors.New("the API server pruned the patch")
 type Writer struct {
 	// client reads Services from the cache.
 	client client.Client
-	// wrote is called with each object that the Writer has written; see Cache.NoteWrite.
+	// wrote is called with each object that the Writer has written; see kube.Cache.NoteWrite.
 	wrote   func(client.Object)
 	events  record.EventRecorder
 	metrics *telemetry.ClientMetrics
@@ -69,8 +73,8 @@ type Writer struct {
 	drifts   map[instance]driftBackoff
 }
 
-// WriterOptions configure a Writer. Only Metrics and Log are required.
-type WriterOptions struct {
+// Options configure a Writer. Only Metrics and Log are required.
+type Options struct {
 	// Events is required if some write has Events or Drift.
 	Events record.EventRecorder
 	// Journal is required for the Writer that assigns IPs. A Writer without a journal only publishes status, which is
@@ -80,8 +84,8 @@ type WriterOptions struct {
 	Log     *slog.Logger
 }
 
-// NewWriter returns a Writer that sends its writes with c. The next List of the cache shows them.
-func NewWriter(c client.Client, cache *Cache, o WriterOptions) *Writer {
+// New returns a Writer that sends its writes with c. The next Read of the cache shows them.
+func New(c client.Client, cache *kube.Cache, o Options) *Writer {
 	concurrency := reportConcurrency
 	if o.Journal != nil {
 		concurrency = leaderConcurrency
@@ -139,24 +143,16 @@ func (w *Writer) Apply(ctx context.Context, writes []status.Write) Outcome {
 	if len(sent)+len(failed) < len(due) {
 		next = time.Nanosecond // at once; 0 would mean never
 	}
-	out.RequeueAfter = Sooner(out.RequeueAfter, next)
+	out.RequeueAfter = pace.Sooner(out.RequeueAfter, next)
 	if journalErr != nil {
 		out.Err = journalErr
 		// If the commit contained only memos (the former IPs of Services), no write has failed, and nothing else would
 		// schedule a retry.
-		out.RequeueAfter = Sooner(out.RequeueAfter, retryMax)
+		out.RequeueAfter = pace.Sooner(out.RequeueAfter, kube.RetryMax)
 		return out
 	}
 	w.noteResponses(sent, batch[len(sent):])
 	return out
-}
-
-// Sooner returns the shorter of two delays, where 0 stands for never.
-func Sooner(a, b time.Duration) time.Duration {
-	if a == 0 || (b != 0 && b < a) {
-		return b
-	}
-	return a
 }
 
 // attempt is a write and its result.
@@ -166,12 +162,12 @@ type attempt struct {
 }
 
 // attemptAll calls try for the writes in order, at most w.concurrency at a time, and returns the results of the calls
-// that it has started. It starts no more once ctx has ended, or after requestTimeout: requests that hang must not keep
-// the next plan waiting for minutes.
+// that it has started. It starts no more once ctx has ended, or after kube.RequestTimeout: requests that hang must not
+// keep the next plan waiting for minutes.
 func (w *Writer) attemptAll(
 	ctx context.Context, writes []status.Write, try func(context.Context, *status.Write) error,
 ) []attempt {
-	deadline := time.Now().Add(requestTimeout)
+	deadline := time.Now().Add(kube.RequestTimeout)
 	attempts := make([]attempt, len(writes))
 	running := make(chan struct{}, w.concurrency)
 	var wg sync.WaitGroup
@@ -195,7 +191,7 @@ func (w *Writer) attemptAll(
 // send makes the requests of one write, and records its events if they succeed.
 func (w *Writer) send(ctx context.Context, write *status.Write) error {
 	// Not cancelled with ctx, so that a write in flight is completed at shutdown.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	obj := blank(write.Object)
 	if write.Delete {
@@ -273,7 +269,7 @@ func (w *Writer) noteResults(attempts []attempt) Outcome {
 			}
 		}
 		retryAfter := w.noteFailure(id, write, err, now)
-		out.RequeueAfter = Sooner(out.RequeueAfter, retryAfter)
+		out.RequeueAfter = pace.Sooner(out.RequeueAfter, retryAfter)
 	}
 	if out.Failed > 0 {
 		w.log.Error("cannot write all objects; trying again later",
