@@ -18,8 +18,8 @@ import (
 
 // patch is the body of a merge patch or a strategic merge patch. A nil value in a map removes the key.
 type patch struct {
-	Metadata patchMeta      `json:"metadata"`
-	Status   map[string]any `json:"status,omitempty"`
+	Metadata patchMeta `json:"metadata"`
+	Status   any       `json:"status,omitempty"`
 }
 
 // patchMeta is the metadata of a patch. ResourceVersion and UID are preconditions.
@@ -43,9 +43,9 @@ func servicePatch(svc, next *corev1.Service) (Write, bool) {
 		return Write{}, false
 	}
 	// The UID keeps the patch from being applied to a new Service of the same name.
-	p := patch{
-		Metadata: patchMeta{ResourceVersion: svc.ResourceVersion, UID: string(svc.UID), Annotations: annotations},
-		Status:   status,
+	p := patch{Metadata: patchMeta{ResourceVersion: svc.ResourceVersion, UID: string(svc.UID), Annotations: annotations}}
+	if len(status) > 0 {
+		p.Status = status
 	}
 	return Write{Object: svc, PatchType: types.StrategicMergePatchType, Patch: encode(p)}, true
 }

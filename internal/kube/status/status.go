@@ -7,12 +7,12 @@
 package status
 
 import (
-	"bytes"
 	"encoding/json"
 	"net/netip"
 	"reflect"
 	"time"
 
+	jsonpatch "github.com/evanphx/json-patch/v5"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -99,53 +99,21 @@ func statusPatch(obj snapshot.Object, current, desired any) (Write, bool) {
 	if reflect.DeepEqual(current, desired) { // the usual case, and much cheaper than encoding both
 		return Write{}, false
 	}
-	after := jsonFields(desired)
-	changes := mergePatch(jsonFields(current), after)
-	if len(changes) == 0 {
+	changes, err := jsonpatch.CreateMergePatch(encode(current), encode(desired)) // v4 rounds large counters
+	if err != nil {
+		panic("status: not an object: " + err.Error())
+	}
+	if string(changes) == "{}" {
 		return Write{}, false
 	}
 	if reflect.ValueOf(current).IsZero() { // The first write includes zeros, or kubectl would show empty columns.
-		for name, value := range after {
-			changes[name] = value
-		}
+		changes = encode(desired)
 	}
 	p := patch{
 		Metadata: patchMeta{ResourceVersion: obj.GetResourceVersion(), UID: string(obj.GetUID())},
-		Status:   changes,
+		Status:   json.RawMessage(changes),
 	}
 	return Write{Object: obj, PatchType: types.MergePatchType, Patch: encode(p)}, true
-}
-
-// mergePatch returns the JSON merge patch (RFC 7386) between two objects. It recurses into nested objects, because
-// the patch must name each field that is removed from them.
-func mergePatch(before, after map[string]json.RawMessage) map[string]any {
-	changes := map[string]any{}
-	for name := range before {
-		changes[name] = nil // removes it
-	}
-	for name, value := range after {
-		old := before[name]
-		switch {
-		case bytes.Equal(old, value):
-			delete(changes, name)
-		case isJSONObject(old) && isJSONObject(value):
-			changes[name] = mergePatch(jsonFields(old), jsonFields(value))
-		default:
-			changes[name] = value
-		}
-	}
-	return changes
-}
-
-func isJSONObject(value json.RawMessage) bool { return len(value) > 0 && value[0] == '{' }
-
-// jsonFields returns the encoded fields of a value that encodes to a JSON object.
-func jsonFields(status any) map[string]json.RawMessage {
-	var out map[string]json.RawMessage
-	if err := json.Unmarshal(encode(status), &out); err != nil {
-		panic("status: not an object: " + err.Error())
-	}
-	return out
 }
 
 // setCondition puts a condition into a list, and reports whether the list has changed. The transition time changes
