@@ -68,7 +68,7 @@ func SpeakerSelection(namespace, node string, speakers labels.Selector) Selectio
 		&corev1.Service{}:            {Field: loadBalancers(), Transform: transform(stripSpeakerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Pod{}:                {Field: in(namespace), Label: speakers, Transform: transform(stripPod)},
-		&discoveryv1.EndpointSlice{}: {Transform: transform(stripSpeakerEndpointSlice)},
+		&discoveryv1.EndpointSlice{}: {Label: notHeadless(), Transform: transform(stripSpeakerEndpointSlice)},
 		// A speaker needs only kube-system, whose UID identifies the cluster.
 		&corev1.Namespace{}: {Field: named(metav1.NamespaceSystem), Transform: transform(stripNamespace)},
 
@@ -152,6 +152,13 @@ func named(name string) fields.Selector {
 
 func loadBalancers() fields.Selector {
 	return fields.OneTermEqualSelector("spec.type", string(corev1.ServiceTypeLoadBalancer))
+}
+
+// notHeadless leaves out the EndpointSlices of headless Services, as kube-proxy does. Those cannot be load balancers.
+// The controller needs them, to know which Pods of a dead node serve UDP (snapshot.DeadNodes).
+func notHeadless() labels.Selector {
+	unlabelled, _ := labels.NewRequirement(corev1.IsHeadlessService, selection.DoesNotExist, nil) // constants are valid
+	return labels.NewSelector().Add(*unlabelled)
 }
 
 // transform turns a function that strips an object in place into the transform of a cache.

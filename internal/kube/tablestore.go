@@ -4,6 +4,7 @@ package kube
 
 import (
 	"iter"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -86,13 +87,25 @@ func storeFor[T snapshot.TableObject](
 	return &tableStore[T]{kind: kind, transform: transform, listed: listed, field: field}
 }
 
-// Transformer implements toolscache.TransformingStore. The Reflector applies it to a streaming list as that arrives.
-func (s *tableStore[T]) Transformer() toolscache.TransformFunc { return s.transform }
+// Transformer implements toolscache.TransformingStore. The Reflector applies it to a streaming list as that arrives,
+// and keeps the results until the list ends.
+func (s *tableStore[T]) Transformer() toolscache.TransformFunc {
+	return func(item any) (any, error) { return s.stripped(item), nil }
+}
 
-// stripped returns an item after the transform, which works in place and cannot fail.
+// stripped returns an item after the transform, which works in place and cannot fail. If the table has the same
+// content, it returns that object instead, so that a relist does not double the memory.
 func (s *tableStore[T]) stripped(item any) T {
-	_, _ = s.transform(item)
-	return item.(T)
+	obj := item.(T)
+	stored := s.table().Get(snapshot.NameOf(obj))
+	if obj == stored { // Transformer has returned it, and readers share it
+		return stored
+	}
+	_, _ = s.transform(obj)
+	if reflect.DeepEqual(obj, stored) {
+		return stored
+	}
+	return obj
 }
 
 // Add implements toolscache.ReflectorStore.

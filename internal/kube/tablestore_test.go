@@ -106,3 +106,25 @@ func TestGetFromTable(t *testing.T) {
 		}
 	})
 }
+
+// TestStreamingListSharesObjects checks that a relist needs memory only for the objects that have changed.
+func TestStreamingListSharesObjects(t *testing.T) {
+	t.Parallel()
+	stripped := 0
+	store := newTableStore("Service", transform(func(*corev1.Service) { stripped++ }), func() {})
+	same, edited := testService("same"), testService("edited")
+	if err := store.Replace([]any{same, edited}, "1"); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := store.Transformer()(testService("edited", "192.0.2.1")); got == edited {
+		t.Error("an edit is lost")
+	}
+	got, _ := store.Transformer()(testService("same"))
+	if got != same {
+		t.Error("the list has a second copy of an object that has not changed")
+	}
+	stripped = 0
+	if err := store.Replace([]any{got}, "2"); err != nil || stripped > 0 {
+		t.Errorf("error %v; %d objects were transformed while readers had them", err, stripped)
+	}
+}
