@@ -434,3 +434,20 @@ func TestOnlyNodeInSubnetDies(t *testing.T) {
 		`False NoCandidate: no node answers for 192.0.2.1 yet; no speaker on node "a" is reachable; `+
 			`node "b" has no interface in the subnet of 192.0.2.1`, "announceFailed")
 }
+
+// A speaker that has crashed cannot report the death of the others, even if its kubelet is alive.
+func TestCrashedSpeakerIsNoWitness(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, "a", "b")
+	s.endpoint()
+	s.answers("a")
+	s.reports("a", "b")
+	s.want("the speaker of b has crashed", s.after(0), fromA, "nodeAssigned")
+	s.want("for a while", s.after(time.Minute))
+	s.loseKubelet(0)
+	s.want("a is down", s.after(0))
+	s.want("for a while", s.after(announce.Debounce),
+		`False NoCandidate: no node answers for 192.0.2.1; the last owner was node "a"; `+
+			`no speaker on node "a" is reachable; node "b" is eligible to answer for 192.0.2.1, which has no owner yet`,
+		"announceFailed")
+}

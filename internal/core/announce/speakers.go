@@ -189,6 +189,9 @@ func isDead(suspect, reporter *Speaker) bool {
 // A speaker is in doubt if Kubernetes has lost contact with its kubelet, or if inDoubt says so, which may be nil. The
 // other speakers are witnesses: as long as they do not list it as unreachable, it still runs. Each reports on only
 // ReportedPeers others, so a large cluster needs a majority of witnesses.
+//
+// A speaker that has crashed is no witness, even if its kubelet is alive. Once those that reported the crash have lost
+// their kubelets, it no longer counts as Dead, but their last reports still show it.
 func (r *Reports) Unconfirmed(inDoubt func(model.NodeName) bool) map[model.NodeName]bool {
 	doubtful := map[model.NodeName]bool{}
 	for node, speaker := range r.Speakers { // iteration order does not affect the result
@@ -197,11 +200,29 @@ func (r *Reports) Unconfirmed(inDoubt func(model.NodeName) bool) map[model.NodeN
 		}
 	}
 	witnesses := len(r.Speakers) - len(doubtful)
+	for node := range r.silent() { // iteration order does not affect the result
+		if !doubtful[node] {
+			witnesses--
+		}
+	}
 	allReportOnAll := len(r.Speakers) <= 1+ReportedPeers
 	if witnesses > len(doubtful) || (allReportOnAll && witnesses > 0) {
 		return nil
 	}
 	return doubtful
+}
+
+// silent returns the speakers that another one lists as unreachable, and that do not report the same about that one.
+func (r *Reports) silent() map[model.NodeName]bool {
+	silent := map[model.NodeName]bool{}
+	for _, reporter := range r.Speakers { // iteration order does not affect the result
+		for _, node := range reporter.Unreachable {
+			if suspect := r.Speakers[node]; suspect != nil && suspect.reaches(reporter.Node) {
+				silent[node] = true
+			}
+		}
+	}
+	return silent
 }
 
 // Proxies maps each node for which others do proxy ARP and NDP to the first of those others, by name.
