@@ -128,6 +128,8 @@ type Outcomes struct {
 	finder  pathFinder
 	// segments knows which nodes are on the network of a VIP.
 	segments *segmentIndex
+	// servers caches the results of twoServers.
+	servers map[serversKey][]model.NodeName
 	// paths caches the results of pathsOf.
 	paths map[model.Part][]Path
 	// proxies maps each node whose speaker is down to a node that answers ARP and NDP on its behalf, if any does.
@@ -148,6 +150,7 @@ func (r *Result) Outcomes(reports *Reports) *Outcomes {
 		reports:    reports,
 		finder:     r.newPathFinder(reports),
 		segments:   newSegmentIndex(reports),
+		servers:    map[serversKey][]model.NodeName{},
 		proxies:    reports.Proxies(),
 		arpOnly:    reports.arpOnly(),
 		faults:     reports.Faults(),

@@ -5,6 +5,7 @@ package announce
 import (
 	"cmp"
 	"iter"
+	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -52,7 +53,7 @@ func (g *Group) lacksInterface(speaker *Speaker, required []*segment) (vip int, 
 
 // SoleNode returns the only node that can announce a part, if its Pods would allow more. Otherwise it returns the empty
 // name. L2 takes precedence, because the routes of other nodes do not help the clients that use ARP or NDP. runs is as
-// for Servers.
+// for Servers. Results are cached, so it must give the same answers in all calls.
 func (r *Outcomes) SoleNode(id model.Part, runs func(model.NodeName) bool) model.NodeName {
 	p := r.part(id)
 	if p == nil || !r.allowsSeveralNodes(p.Service) {
@@ -91,12 +92,62 @@ func (r *Result) allowsSeveralNodes(svc *model.Service) bool {
 
 // twoServers returns up to two of the Servers of a part's group that can serve its Service. That is enough to tell
 // whether the owner has a backup.
-func (r *Outcomes) twoServers(id model.Part, runs func(model.NodeName) bool) (nodes []model.NodeName) {
+func (r *Outcomes) twoServers(id model.Part, runs func(model.NodeName) bool) []model.NodeName {
 	g, ok := r.Group(id)
 	if !ok {
 		return nil
 	}
-	svc := r.part(id).Service
+	p := r.part(id)
+	key, isShared := r.serversKeyOf(g, p)
+	if !isShared {
+		return r.findTwoServers(g, p.Service, runs)
+	}
+	nodes, isCached := r.servers[key]
+	if !isCached {
+		nodes = r.findTwoServers(g, p.Service, runs)
+		r.servers[key] = nodes
+	}
+	return nodes
+}
+
+// serversKey has all that the result of twoServers depends on, for a group with at most two VIPs. Like GroupComparer,
+// it identifies the selection's lists of nodes by their first elements.
+type serversKey struct {
+	candidates     *Candidate
+	covers         [2]*Candidate
+	subnets        [2]netip.Prefix
+	vips           int
+	noHealthChecks bool
+}
+
+// serversKeyOf returns the key for a part of a group. It returns false if the candidates are the group's own, and not
+// the selection's. Planning has then examined each of them too.
+func (r *Outcomes) serversKeyOf(g *Group, p *part) (key serversKey, isShared bool) {
+	key = serversKey{candidates: firstOf(g.Candidates), vips: len(g.Addresses), noHealthChecks: g.NoHealthChecks}
+	hasAllSelected := key.candidates == firstOf(p.selected) && len(g.Candidates) == len(p.selected) && !g.HasNodeIP
+	anyNodeServes := !p.Local && serves(p.Service)
+	if !hasAllSelected || !anyNodeServes || key.vips > len(key.subnets) {
+		return serversKey{}, false
+	}
+	for i, vip := range g.Addresses {
+		key.subnets[i] = r.segments.narrowestSubnet(vip)
+	}
+	for i, nodes := range g.Covers {
+		key.covers[i] = firstOf(nodes)
+	}
+	return key, true
+}
+
+func firstOf(candidates []Candidate) *Candidate {
+	if len(candidates) == 0 {
+		return nil
+	}
+	return &candidates[0]
+}
+
+func (r *Outcomes) findTwoServers(
+	g *Group, svc *model.Service, runs func(model.NodeName) bool,
+) (nodes []model.NodeName) {
 	for c := range r.Servers(g, runs) {
 		if servesOn(svc, c.Node) {
 			nodes = append(nodes, c.Node)
