@@ -41,6 +41,17 @@ func CRD(group, resource string) ([]byte, error) {
 	return files.ReadFile("herald/files/crds/" + group + "_" + resource + ".yaml")
 }
 
+// CRDNames returns the names of the CustomResourceDefinitions, such as ipaddresspools.metallb.io.
+func CRDNames() (names []string) {
+	entries, _ := files.ReadDir("herald/files/crds") // the directory is embedded
+	for _, entry := range entries {
+		if group, resource, isCRD := strings.Cut(strings.TrimSuffix(entry.Name(), ".yaml"), "_"); isCRD {
+			names = append(names, resource+"."+group)
+		}
+	}
+	return names
+}
+
 // Build identifies a set of Herald's images. The zero value is the release that the chart's source refers to.
 type Build struct {
 	// Version is the image tag: v0.1.0 for a release, or the output of git describe for a build from a clone.

@@ -67,7 +67,7 @@ func TestDiffPredictsController(t *testing.T) {
 		})
 	}
 	want := []string{
-		"ChangesIP", "GetsIP", "LosesIP", "Refused", "Unannounced", "Moves", "Rerouted", "Interrupted",
+		"ChangesIP", "GetsIP", "LosesIP", "Refused", "Unannounced", "LosesPort", "Moves", "Rerouted", "Interrupted",
 		"Invalid", "Deleted", "Opens", "Resets", "Closes", "harmless",
 	}
 	if missing := sets.New(want...).Difference(seen); !t.Failed() && len(missing) > 0 {
@@ -343,6 +343,8 @@ func (c *editedCluster) state() *cluster.State {
 // userView is what a user can see of a cluster. The keys of Services are "namespace/name".
 type userView struct {
 	ips map[string][]netip.Addr
+	// ports has the only port of each LoadBalancer Service.
+	ports map[string]int32
 	// refusals has the reason of each Allocated condition that is False.
 	refusals map[string]string
 	// invalid has the objects with Valid=False, as "Kind/name".
@@ -351,8 +353,12 @@ type userView struct {
 
 func (c *editedCluster) observe() userView {
 	o := userView{ips: map[string][]netip.Addr{}, refusals: map[string]string{}, invalid: sets.New[string]()}
+	o.ports = map[string]int32{}
 	for _, svc := range c.objs.Services {
 		key := snapshot.NameOf(svc).String()
+		if svc.Spec.Type == corev1.ServiceTypeLoadBalancer {
+			o.ports[key] = svc.Spec.Ports[0].Port
+		}
 		o.ips[key] = snapshot.Assigned(svc)
 		if meta.IsStatusConditionFalse(svc.Status.Conditions, api.ConditionAllocated) {
 			o.refusals[key] = meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated).Reason
@@ -392,7 +398,8 @@ func (c *editedCluster) checkPrediction(previewer *manifest.Previewer) (predicte
 		fellSilent := !sets.New(wireBefore.silent(old)...).HasAll(wireAfter.silent(ips)...)
 		disturbed := slices.ContainsFunc(old, func(ip netip.Addr) bool { return wireBefore.disturbs(wireAfter, ip) })
 		refused := after.refusals[key] != "" && after.refusals[key] != before.refusals[key]
-		harmed := loses || fellSilent || disturbed || (refused && before.refusals[key] == "")
+		losesPort := len(old) > 0 && before.ports[key] != after.ports[key]
+		harmed := loses || losesPort || fellSilent || disturbed || (refused && before.refusals[key] == "")
 		if harmed || refused || len(ips) != len(old) {
 			want = append(want, fmt.Sprint(key, " ", old, ips, wireAfter.silent(ips), harmed))
 		}

@@ -108,6 +108,10 @@ func ViewSelection() Selection {
 			Label:     labels.SelectorFromSet(labels.Set{LabelComponent: api.ComponentSpeaker}),
 			Transform: transform(stripDaemonSet),
 		},
+		&appsv1.Deployment{}: {
+			Label:     labels.SelectorFromSet(labels.Set{LabelComponent: api.ComponentController}),
+			Transform: transform(stripDeployment),
+		},
 
 		&v1beta1.IPAddressPool{}:      custom,
 		&v1beta1.ConfigurationState{}: custom,

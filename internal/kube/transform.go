@@ -56,6 +56,12 @@ func stripDaemonSet(d *appsv1.DaemonSet) {
 	d.Status = appsv1.DaemonSetStatus{}
 }
 
+func stripDeployment(d *appsv1.Deployment) {
+	stripMeta(&d.ObjectMeta)
+	d.Spec = appsv1.DeploymentSpec{}
+	d.Status = appsv1.DeploymentStatus{}
+}
+
 func stripQuota(q *corev1.ResourceQuota) {
 	stripMeta(&q.ObjectMeta)
 	q.Status = corev1.ResourceQuotaStatus{} // it changes with each Pod

@@ -22,13 +22,14 @@ import (
 
 const diffLong = `Predicts what applying manifests would do to clients, and changes nothing. It lists the objects that
 would be invalid or deleted, the BGP sessions that would open, reset or close, and the Services that
-would get, lose or change an IP, lose their announcement, move to another node, or get other next hops.
+would get, lose or change an IP, lose a port or their announcement, move to another node, or get other
+next hops.
 
-It reads Herald's objects and rendered chart, Services, Namespaces, Nodes and ResourceQuotas, and skips
-other kinds. It needs only read access.
+It reads Herald's objects and rendered chart, Services, Namespaces, Nodes, ResourceQuotas and the Secrets
+of BGPPeers, and skips other kinds. It needs only read access.
 
 Exit codes: 0 if no Service would be harmed, 1 if one would or if a new one would stay pending, 2 for
-an invalid object or an error.`
+an invalid object, a change that diff cannot judge, or an error.`
 
 const diffExample = `  heraldctl diff -f pools.yaml
   helm template herald charts/herald -n metallb-system -f values.yaml | heraldctl diff -f -
@@ -67,6 +68,8 @@ func diffCommand(s *source) *cobra.Command {
 				return exitTrouble
 			case report.HarmsServices():
 				return exitHarmful
+			case len(report.Unchecked) > 0:
+				return exitTrouble
 			}
 			return nil
 		},
@@ -105,6 +108,7 @@ func (d *differ) run(cmd *cobra.Command, args []string) (*diff.Report, error) {
 		return nil, err
 	}
 	s.readForEdits = true
+	s.readSecrets = manifest.SecretNames(objects)
 	c, err := s.load(cmd, model.ServiceKey{})
 	switch {
 	case err != nil:
@@ -117,10 +121,6 @@ func (d *differ) run(cmd *cobra.Command, args []string) (*diff.Report, error) {
 	}
 	return d.predict(cmd, c, objects, options)
 }
-
-// errHiddenValues is the result if only a value that the dump hides could harm a Service.
-var errHiddenValues = errors.New("the dump cannot show whether the files change a BGP password or a sharing key, " +
-	"which would harm a Service: run diff without --from")
 
 // predict prints and returns the report.
 func (d *differ) predict(
@@ -136,20 +136,25 @@ func (d *differ) predict(
 		return nil, err
 	}
 	report := diff.Predict(c, changes)
+	if len(changes.Hidden) > 0 && !report.HasErrors() && !report.HarmsServices() {
+		options.HiddenValuesChange = true
+		worstCase, err := previewer.Preview(cmd.Context(), c, objects, options)
+		if err != nil {
+			return nil, err
+		}
+		if diff.Predict(c, worstCase).HarmsServices() {
+			report.Unchecked = append(report.Unchecked, changes.Hidden...)
+		}
+	}
 	c.Notes = append(c.Notes, report.Notes...)
 	printNotes(cmd, c)
 	if err := report.Print(cmd.OutOrStdout(), d.format); err != nil {
 		return nil, err
 	}
-	if !changes.HasHiddenValues || report.HasErrors() || report.HarmsServices() {
-		return report, nil
+	for _, message := range report.Unchecked {
+		fmt.Fprintln(cmd.ErrOrStderr(), "heraldctl:", message)
 	}
-	options.HiddenValuesChange = true
-	worstCase, err := previewer.Preview(cmd.Context(), c, objects, options)
-	if err == nil && diff.Predict(c, worstCase).HarmsServices() {
-		err = errHiddenValues
-	}
-	return report, err
+	return report, nil
 }
 
 func (d *differ) options() (options manifest.Options, err error) {

@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
@@ -36,9 +37,23 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// hiddenInDump matches the notes on the secrets that a dump lacks, and the error if they could matter.
-var hiddenInDump = regexp.MustCompile(
-	`heraldctl: note: A dump hides .*\n|heraldctl: the dump cannot show .*\n\[exit code 2]\n`)
+var (
+	// hiddenInDump matches the notes on the secrets that a dump lacks.
+	hiddenInDump = regexp.MustCompile(`heraldctl: note: A dump hides .*\n`)
+	// uncheckedInDump matches the error that replaces allClear if those secrets could matter.
+	uncheckedInDump = regexp.MustCompile(`heraldctl: the dump cannot show .*\n\[exit code 2]\n`)
+)
+
+const allClear = "No Service would get, lose or change an IP, or be announced from other nodes.\n"
+
+// compareWithDump returns the differences between two outputs, other than those that the hidden secrets explain.
+func compareWithDump(live, fromDump string) string {
+	if uncheckedInDump.MatchString(fromDump) {
+		live = strings.TrimSuffix(live, allClear)
+		fromDump = uncheckedInDump.ReplaceAllString(fromDump, "")
+	}
+	return cmp.Diff(live, hiddenInDump.ReplaceAllString(fromDump, ""))
+}
 
 func runDiffFile(t *testing.T, file string) {
 	t.Helper()
@@ -60,7 +75,7 @@ func runDiffFile(t *testing.T, file string) {
 		got := strings.ReplaceAll(execute(t, ctltest.NewServer(t, objects), args...), dir, "")
 		if !slices.Contains(args, "--from") && !slices.Contains(args, "--as") {
 			fromDump := strings.ReplaceAll(execute(t, nil, append(args, "--from", dir+"dump")...), dir, "")
-			if diff := cmp.Diff(got, hiddenInDump.ReplaceAllString(fromDump, "")); diff != "" {
+			if diff := compareWithDump(got, fromDump); diff != "" {
 				t.Errorf("%s (-live +dump):\n%s", section.Name, diff)
 			}
 		}
@@ -115,10 +130,84 @@ func TestDiffListsMissingPermissions(t *testing.T) {
 		"read bgppeers, configmaps/herald-allocations, daemonsets, ipaddresspools, nodes: ask": execute(t,
 			denying("ipaddresspools", "daemonsets", "nodes", "bgppeers", "configmaps"), "diff", "-f", file),
 		"read ipreservations, resourcequotas: ask": execute(t, denying("resourcequotas", "ipreservations"), "diff", "-f", file),
-		"the dump lacks ipreservations, which":     execute(t, nil, "diff", "-f", file, "--from", dump),
+		"read customresourcedefinitions, deployments: ask": execute(t,
+			denying("deployments", "customresourcedefinitions"), "diff", "-f", file),
+		"the dump lacks ipreservations, which": execute(t, nil, "diff", "-f", file, "--from", dump),
 	} {
 		if !strings.Contains(got, want) || !strings.HasSuffix(got, "[exit code 2]\n") {
 			t.Errorf("got %q, want exit code 2 and %q", got, want)
 		}
+	}
+}
+
+// goldenCase writes the manifests of a file in testdata/diff to a new directory, and returns the cluster's objects.
+func goldenCase(t *testing.T, name string) (objects, dir string) {
+	t.Helper()
+	archive, err := txtar.ParseFile("testdata/diff/" + name + ".txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	objects, sections := splitGoldenFile(t, archive)
+	dir = t.TempDir()
+	for _, section := range sections {
+		if strings.Contains(section.Name, " ") {
+			continue
+		}
+		if err := os.WriteFile(filepath.Join(dir, section.Name), section.Data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return objects, dir
+}
+
+func wantUnchecked(t *testing.T, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) || strings.Contains(got, allClear) || !strings.HasSuffix(got, "[exit code 2]\n") {
+		t.Errorf("got %q, want exit code 2, no all-clear, and %q", got, want)
+	}
+}
+
+func TestDiffWithoutAccessToSecrets(t *testing.T) {
+	t.Parallel()
+	objects, dir := goldenCase(t, "secrets")
+	server := ctltest.NewServer(t, objects)
+	server.Errors["secrets"] = apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "", errors.New("no"))
+	got := execute(t, server, "diff", "-f", filepath.Join(dir, "changed.yaml"))
+	wantUnchecked(t, got, "whether Secret tor has a new password")
+}
+
+// The dumps of earlier versions lack the Installation and the Targets.
+func TestDiffWithOlderDump(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ golden, manifest, flags, want string }{
+		{golden: "restart", manifest: "image.yaml", want: "whether the speakers restart"},
+		{golden: "node-labels", manifest: "loses.yaml", want: "start or stop a speaker"},
+		{golden: "ports", manifest: "selector.yaml", want: "lacks the selector and targetPorts of shop/web"},
+		{
+			golden: "prune-herald", manifest: "no-crd.yaml", flags: "--prune -l app.kubernetes.io/name",
+			want: "workloads or CRDs are pruned",
+		},
+	} {
+		t.Run(tt.golden, func(t *testing.T) {
+			t.Parallel()
+			objects, dir := goldenCase(t, tt.golden)
+			options := cluster.ReadOptions{ForEdits: true, Now: ctltest.Now()}
+			state, err := cluster.Read(t.Context(), ctltest.NewServer(t, objects), options)
+			if err != nil {
+				t.Fatal(err)
+			}
+			state.Installation = nil
+			state.Targets = nil
+			var dump strings.Builder
+			if err := cluster.Write(&dump, state, "yaml"); err != nil {
+				t.Fatal(err)
+			}
+			file := filepath.Join(dir, "dump")
+			if err := os.WriteFile(file, []byte(dump.String()), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			args := append(strings.Fields(tt.flags), "--from", file, "-f", filepath.Join(dir, tt.manifest))
+			wantUnchecked(t, execute(t, nil, append([]string{"diff"}, args...)...), tt.want)
+		})
 	}
 }

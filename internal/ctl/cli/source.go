@@ -42,6 +42,7 @@ type source struct {
 
 	readLeaderAndKubeProxy bool
 	readForEdits           bool
+	readSecrets            []string
 }
 
 func newSource(build charts.Build) *source {
@@ -116,6 +117,7 @@ func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) cluster.
 		Namespace:          s.heraldNamespace,
 		LeaderAndKubeProxy: s.readLeaderAndKubeProxy,
 		ForEdits:           s.readForEdits,
+		Secrets:            s.readSecrets,
 		Also:               also,
 		Now:                time.Now(),
 	}

@@ -45,6 +45,8 @@ type ReadOptions struct {
 	LeaderAndKubeProxy bool
 	// ForEdits also reads what it takes to predict the result of applying a manifest; see State.OtherServices.
 	ForEdits bool
+	// Secrets names Secrets in Herald's namespace. Those that a BGPPeer uses are read, if the user may.
+	Secrets []string
 	// Also names a Service that is read even if it is not of type LoadBalancer. It need not exist.
 	Also model.ServiceKey
 	// Now is the time of the snapshot.
@@ -71,6 +73,11 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, err
 	r.readJournal()
 	r.addPods()
 	r.findChartLeftovers()
+	if opt.ForEdits {
+		r.readInstallation()
+	}
+	r.readSecrets(opt.Secrets)
+	slices.SortFunc(c.ManagedObjects, func(a, b ManagedObject) int { return a.Compare(b.ObjectID) })
 	c.Denied = slices.Sorted(slices.Values(r.denied))
 	if opt.LeaderAndKubeProxy {
 		r.readLeader()
@@ -121,7 +128,12 @@ type reader struct {
 func (r *reader) list(into client.ObjectList, namespace string) error {
 	options := []client.ListOption{client.InNamespace(namespace), client.UnsafeDisableDeepCopy}
 	if kind := kube.KindOf(into, r.from.Scheme()).Kind; r.forEdits && IsEditable(kind) {
-		options = append(options, kube.Inspect(func(obj client.Object) { r.addManagers(kind, obj) }))
+		options = append(options, kube.Inspect(func(obj client.Object) {
+			r.addManagers(kind, obj)
+			if svc, isService := obj.(*corev1.Service); isService {
+				r.addTarget(svc)
+			}
+		}))
 	}
 	return r.from.List(r.ctx, into, options...)
 }
@@ -161,7 +173,7 @@ func (r *reader) readLists() {
 	for _, list := range c.Lists() {
 		list.Set(byName(list.Items()))
 	}
-	slices.SortFunc(c.ManagedObjects, func(a, b ManagedObject) int { return a.Compare(b.ObjectID) })
+	slices.SortFunc(c.Targets, func(a, b ServiceTarget) int { return a.Compare(b.ObjectID) })
 	r.redactPasswords()
 }
 

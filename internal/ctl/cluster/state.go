@@ -62,13 +62,19 @@ type State struct {
 	// Remembered are the Services that can get former IPs back.
 	Remembered []RememberedService `json:"remembered,omitempty"`
 
-	// OtherServices are the Services that Objects omits, reduced to their type and ClusterIPs. Like ManagedObjects and
-	// Passwords, they are read only with ReadOptions.ForEdits.
+	// OtherServices are the Services that Objects omits, reduced to their type and ClusterIPs. Like the fields
+	// below, up to Passwords, they are read only with ReadOptions.ForEdits.
 	OtherServices []*corev1.Service `json:"otherServices,omitempty"`
 	// ManagedObjects say who has set which fields.
 	ManagedObjects []ManagedObject `json:"managedObjects,omitempty"`
+	// Targets has an entry for each LoadBalancer Service, except in the dumps of earlier versions.
+	Targets []ServiceTarget `json:"targets,omitempty"`
+	// Installation is nil in the dumps of earlier versions.
+	Installation *Installation `json:"installation,omitempty"`
 	// Passwords has the digest of each BGPPeer's spec.password, by name. A dump must not have them.
 	Passwords map[string]Digest `json:"-"`
+	// SecretPasswords has the digest of the password in each of ReadOptions.Secrets that could be read.
+	SecretPasswords map[string]Digest `json:"-"`
 
 	// Taken is the time of the snapshot. It must stay the last field: a dump that lacks it was cut off.
 	Taken metav1.Time `json:"taken"`

@@ -16,7 +16,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/manifest"
 )
@@ -29,6 +28,8 @@ type Report struct {
 	Sessions []SessionChange `json:"sessions"`
 	// Services are sorted by Change, in the order of its constants, and then by namespace and name.
 	Services []ServiceChange `json:"services"`
+	// Unchecked describes the changes that can harm a Service, and whose effect cannot be predicted.
+	Unchecked []string `json:"unchecked,omitempty"`
 	// Notes say what was assumed, and what cannot be predicted.
 	Notes []string `json:"-"`
 
@@ -51,6 +52,7 @@ const (
 	LosesIP     Change = "LosesIP"
 	ChangesIP   Change = "ChangesIP"
 	Unannounced Change = "Unannounced" // no node may announce one of its IPs
+	LosesPort   Change = "LosesPort"
 	Moves       Change = "Moves"       // the owner of a VIP stops answering ARP and NDP for it
 	Rerouted    Change = "Rerouted"    // the routers get other next hops
 	Interrupted Change = "Interrupted" // it loses an IP or a route, and should get it back
@@ -59,7 +61,8 @@ const (
 )
 
 func (c Change) rank() int {
-	return slices.Index([]Change{LosesIP, ChangesIP, Unannounced, Moves, Rerouted, Interrupted, Refused, GetsIP}, c)
+	order := []Change{LosesIP, ChangesIP, Unannounced, LosesPort, Moves, Rerouted, Interrupted, Refused, GetsIP}
+	return slices.Index(order, c)
 }
 
 // ServiceChange is the effect on one Service.
@@ -102,8 +105,10 @@ func Predict(c *cluster.State, changes *manifest.Changes) *Report {
 		before:  before.allocations(),
 		after:   after.allocations(),
 		losses:  s.losses,
-		network: compareNetworks(before, after, changes.Release),
-		types:   after.serviceTypes(),
+		network: compareNetworks(before, after, changes),
+
+		objectsBefore: before.services(),
+		objectsAfter:  after.services(),
 	}
 	r := &Report{
 		Objects:  objectProblems(c.Namespace, changes.All(), before, after),
@@ -125,7 +130,10 @@ func Predict(c *cluster.State, changes *manifest.Changes) *Report {
 		return cmp.Compare(a.Change.rank(), b.Change.rank())
 	})
 
-	r.Notes = slices.Concat(changes.Notes, x.network.notes(), restartNotes(c, changes.Release))
+	if slices.ContainsFunc(keys, x.hasClients) {
+		r.Unchecked = slices.Concat(changes.Unchecked, x.uncheckedTargets(changes.Edits))
+	}
+	r.Notes = slices.Concat(changes.Notes, x.network.notes())
 	if s.batched {
 		r.Notes = append(r.Notes, "There are many edits for a cluster of this size, "+
 			"so diff assumes that the controller sees some of them together.")
@@ -133,24 +141,13 @@ func Predict(c *cluster.State, changes *manifest.Changes) *Report {
 	return r
 }
 
-// restartNotes warns about the sessions that a restart of the speakers would interrupt. A State does not have their Pod
-// template, so it is unknown whether the release changes it. release may be nil.
-func restartNotes(c *cluster.State, release *manifest.Release) []string {
-	peers := ctl.PeersWithoutGracefulRestart(c.BGPSessions)
-	if release == nil || release.Speaker == nil || len(peers) == 0 {
-		return nil
-	}
-	return []string{"diff cannot know whether the speakers restart. If they do, connections can break, " +
-		"because graceful restart is not in use for BGPPeer " + strings.Join(peers, ", ") + "."}
-}
-
 // comparison holds the state of the Services before and after the edits.
 type comparison struct {
 	before, after map[model.ServiceKey]allocation
 	losses        map[model.ServiceKey][]loss
 	network       *networkChange
-	// types has the type of each Service that exists after the edits.
-	types map[model.ServiceKey]corev1.ServiceType
+	// objectsBefore and objectsAfter have the Services that exist.
+	objectsBefore, objectsAfter map[model.ServiceKey]*corev1.Service
 }
 
 // changeOf returns the effect on a Service. Its Change is empty if there is none.
@@ -217,6 +214,7 @@ func (x *comparison) disruptionOf(key model.ServiceKey) (worst disruption) {
 		if !slices.Contains(x.after[key].IPs, ip) {
 			continue
 		}
+		worst = worst.worse(x.lostPorts(key))
 		worst = worst.worse(x.network.disruptionOf(key, ip))
 		if i := slices.IndexFunc(x.losses[key], func(l loss) bool { return l.Address == ip }); i >= 0 {
 			worst = worst.worse(disruption{Interrupted, x.losses[key][i].String() + "; a later object restores it"})
@@ -238,10 +236,10 @@ func (x *comparison) whyLost(key model.ServiceKey) string {
 
 // whyUnserved explains why Herald no longer serves a Service.
 func (x *comparison) whyUnserved(key model.ServiceKey) string {
-	switch serviceType, exists := x.types[key]; {
-	case !exists:
+	switch svc := x.objectsAfter[key]; {
+	case svc == nil:
 		return "it is deleted"
-	case serviceType != corev1.ServiceTypeLoadBalancer:
+	case svc.Spec.Type != corev1.ServiceTypeLoadBalancer:
 		return "it is no longer a LoadBalancer Service"
 	}
 	return "Herald no longer serves its loadBalancerClass"

@@ -31,15 +31,17 @@ type network struct {
 	// silences has the Services with IPs that no node may announce.
 	silences map[model.ServiceKey]silence
 	routers  routers
+	// newPasswords names the Secrets whose password the edits have changed.
+	newPasswords []string
 }
 
 // newNetwork plans the announcements. A Service without endpoints is judged as if it had some on every node: it may be
-// new, or scaled to zero for now. speaker is the Pod spec of new speakers, or nil.
-func newNetwork(o *outcome, speaker *corev1.PodSpec) *network {
+// new, or scaled to zero for now.
+func newNetwork(o *outcome, withSpeaker sets.Set[model.NodeName]) *network {
 	n := &network{
 		snapshot:    o.snapshot,
 		disabled:    o.state.NoSpeakers,
-		withSpeaker: o.nodesWithSpeaker(speaker),
+		withSpeaker: withSpeaker,
 		idle:        sets.New[model.ServiceKey](),
 	}
 	n.snapshot.Services = slices.Clone(n.snapshot.Services)
@@ -57,26 +59,50 @@ func newNetwork(o *outcome, speaker *corev1.PodSpec) *network {
 	return n
 }
 
-// nodesWithSpeaker returns the nodes that have a speaker, and that a new Pod spec, unless it is nil, still selects.
-// Before the first speaker is installed, every node is expected to get one.
-func (o *outcome) nodesWithSpeaker(spec *corev1.PodSpec) sets.Set[model.NodeName] {
+// speakerNodes returns the nodes that have a speaker before and after the edits. release may be nil.
+//
+// A node keeps its speaker while the DaemonSet selects it, and gets one when the DaemonSet begins to select it. If a
+// selected node has none now, something else prevents that, such as a taint. Before the first speaker is installed,
+// every selected node is expected to get one.
+func speakerNodes(before, after *outcome, release *manifest.Release) (had, has sets.Set[model.NodeName]) {
+	placement := &corev1.PodSpec{}
+	if stored, _ := before.state.SpeakerDaemonSet(); stored != nil {
+		placement = stored.Template.Placement()
+	}
+	selectedBefore := before.nodesSelectedBy(placement)
+	if release != nil && release.Speaker != nil {
+		placement = release.Speaker
+	}
+	selectedAfter := after.nodesSelectedBy(placement)
+
+	running := sets.New[model.NodeName]()
+	for _, pod := range before.state.Pods {
+		if pod.Component == api.ComponentSpeaker {
+			running.Insert(model.NodeName(pod.Node))
+		}
+	}
+	if len(running) == 0 {
+		return selectedBefore, selectedAfter
+	}
+	had = selectedBefore.Intersection(running)
+	has = selectedAfter.Intersection(had)
+	for node := range selectedAfter.Difference(selectedBefore) {
+		if hasJoined := before.snapshot.Node(node) != nil; hasJoined {
+			has.Insert(node)
+		}
+	}
+	return had, has
+}
+
+// nodesSelectedBy returns the nodes that the speakers' Pod spec selects.
+func (o *outcome) nodesSelectedBy(spec *corev1.PodSpec) sets.Set[model.NodeName] {
 	nodes := sets.New[model.NodeName]()
 	if o.state.NoSpeakers {
 		return nodes
 	}
-	running := sets.New[string]()
-	for _, pod := range o.state.Pods {
-		if pod.Component == api.ComponentSpeaker {
-			running.Insert(pod.Node)
-		}
-	}
-	var affinity nodeaffinity.RequiredNodeAffinity
-	if spec != nil {
-		affinity = nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: *spec})
-	}
+	affinity := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: *spec})
 	for _, node := range o.state.Nodes {
-		isSelected, _ := affinity.Match(node) // a malformed term selects nothing
-		if isSelected && (len(running) == 0 || running.Has(node.Name)) {
+		if isSelected, _ := affinity.Match(node); isSelected { // a malformed term selects nothing
 			nodes.Insert(model.NodeName(node.Name))
 		}
 	}
@@ -139,21 +165,22 @@ type networkChange struct {
 	rerouting map[[2]*routes]disruption
 	// hasNewAttributes means that the path attributes of some route change.
 	hasNewAttributes bool
+	// restartsSpeakers means that the running speakers are replaced.
+	restartsSpeakers bool
 }
 
-// compareNetworks prepares the comparison of two outcomes. release may be nil.
-func compareNetworks(before, after *outcome, release *manifest.Release) *networkChange {
-	var speaker *corev1.PodSpec
-	if release != nil {
-		speaker = release.Speaker
-	}
+// compareNetworks prepares the comparison of two outcomes.
+func compareNetworks(before, after *outcome, changes *manifest.Changes) *networkChange {
+	hadSpeaker, hasSpeaker := speakerNodes(before, after, changes.Release)
 	x := &networkChange{
-		before:    newNetwork(before, nil),
-		after:     newNetwork(after, speaker),
+		before:    newNetwork(before, hadSpeaker),
+		after:     newNetwork(after, hasSpeaker),
 		reports:   snapshot.L2Reports(before.state.L2Statuses),
 		events:    map[sessionID]sessionEvent{},
 		rerouting: map[[2]*routes]disruption{},
 	}
+	x.restartsSpeakers = changes.Release != nil && changes.Release.RestartsSpeakers
+	x.after.newPasswords = changes.NewPasswords
 	x.planSessions(before.state.BGPSessions)
 	return x
 }

@@ -59,12 +59,12 @@ func (o *outcome) allocations() map[model.ServiceKey]allocation {
 	return allocations
 }
 
-func (o *outcome) serviceTypes() map[model.ServiceKey]corev1.ServiceType {
-	types := make(map[model.ServiceKey]corev1.ServiceType, len(o.state.Services))
+func (o *outcome) services() map[model.ServiceKey]*corev1.Service {
+	services := make(map[model.ServiceKey]*corev1.Service, len(o.state.Services))
 	for _, svc := range o.state.Services {
-		types[cluster.KeyOf(svc)] = svc.Spec.Type
+		services[cluster.KeyOf(svc)] = svc
 	}
-	return types
+	return services
 }
 
 // leasesByPool has the leased IPs of each DHCP pool.

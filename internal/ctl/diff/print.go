@@ -30,6 +30,9 @@ func (r *Report) Print(w io.Writer, format render.Format) error {
 		}
 		fmt.Fprintln(w)
 	}
+	if len(r.Services) == 0 && len(r.Unchecked) > 0 {
+		return nil
+	}
 	if len(r.Services) == 0 {
 		_, err := fmt.Fprintln(w, "No Service would get, lose or change an IP, or be announced from other nodes.")
 		return err

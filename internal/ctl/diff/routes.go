@@ -140,7 +140,7 @@ func (r *routes) add(s *speaker, announcements []announce.Announcement) {
 	if len(announcements) == 0 {
 		return
 	}
-	inputs := bgp.Inputs{Secret: standInPassword, Previous: s.sessions}
+	inputs := bgp.Inputs{Secret: s.secret, Previous: s.sessions}
 	for _, session := range bgp.Plan(s.resolved, s.node, announcements, inputs).Sessions {
 		if session.Routes.Len() == 0 || !slices.Contains(s.up, session.Peer) {
 			continue

@@ -57,19 +57,26 @@ type speaker struct {
 	up []string
 	// ads are the BGPAdvertisements that select the node, sorted.
 	ads []int
+	// secret returns the password in a Secret.
+	secret func(name string) (bgp.Password, error)
 }
 
 // planSpeaker plans the sessions of a node. Like a running speaker, it starts from the previous sessions.
 func (n *network) planSpeaker(resolver *bgp.Resolver, previous []bgp.Session) *speaker {
-	s := &speaker{node: resolver.Node, ads: n.plan.BGPAdvertisementsOn(resolver.Node)}
+	s := &speaker{node: resolver.Node, ads: n.plan.BGPAdvertisementsOn(resolver.Node), secret: n.standInPassword}
 	// Only the node sees its default routes, so the resolver knows its gateways from the sessions that it reports.
 	s.resolved = resolver.Resolve(&n.snapshot, func() []bgp.Gateway { return nil }, nil)
-	s.sessions = bgp.Plan(s.resolved, s.node, nil, bgp.Inputs{Secret: standInPassword, Previous: previous}).Sessions
+	s.sessions = bgp.Plan(s.resolved, s.node, nil, bgp.Inputs{Secret: s.secret, Previous: previous}).Sessions
 	return s
 }
 
 // standInPassword makes the use of another Secret count as a change of the password.
-func standInPassword(secret string) (bgp.Password, error) { return bgp.Password("in " + secret), nil }
+func (n *network) standInPassword(secret string) (bgp.Password, error) {
+	if slices.Contains(n.newPasswords, secret) {
+		return bgp.Password("new in " + secret), nil
+	}
+	return bgp.Password("in " + secret), nil
+}
 
 // find returns the session with a name if the node connects to it, and otherwise nil.
 func (s *speaker) find(name string) *bgp.Session {
@@ -126,7 +133,7 @@ func (x *networkChange) compareSession(before, after *speaker, name string, repo
 	}
 	switch {
 	case wasUp && willBeUp:
-		if reset, resets := resetOf(old, next, report); resets {
+		if reset, resets := x.resetOf(old, next, report); resets {
 			x.events[id] = reset
 		}
 	case wasUp:
@@ -152,13 +159,17 @@ func (x *networkChange) whyCloses(id sessionID) string {
 }
 
 // resetOf reports whether an established session resets. report may be nil.
-func resetOf(old, next *bgp.Session, report *v1alpha1.BGPSessionStatus) (_ sessionEvent, resets bool) {
+func (x *networkChange) resetOf(
+	old, next *bgp.Session, report *v1alpha1.BGPSessionStatus,
+) (_ sessionEvent, resets bool) {
 	isGraceful := old.Key.GracefulRestart && (report == nil || report.GracefulRestartTime != nil)
 	reset := sessionEvent{event: Resets}
 	switch {
 	case old.Key != next.Key:
 		reset.why = "changed: " + strings.Join(changedSettings(&old.Key, &next.Key), ", ")
 		reset.keepsRoutes = isGraceful && old.Key.ResetNotification(next.Key) == nil
+	case x.restartsSpeakers && !isGraceful:
+		reset.why = "the speaker restarts, and graceful restart is not in use"
 	case changesHoldTime(old, next, report):
 		reset.why = "changed: hold time"
 		reset.keepsRoutes = isGraceful

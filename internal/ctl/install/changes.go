@@ -36,6 +36,9 @@ func predict(ctx context.Context, live *cluster.State, rendered []byte) (*predic
 	if err != nil {
 		return nil, err
 	}
+	if changes.Release != nil {
+		changes.Release.RestartsSpeakers = false // checkRestart warns about that, with its own advice
+	}
 	return &prediction{Report: diff.Predict(live, changes), live: ctl.NewView(live)}, nil
 }
 

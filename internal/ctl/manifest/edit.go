@@ -29,12 +29,23 @@ func (p *preview) edit(
 	if err != nil {
 		return Edit{ObjectID: id, Action: Reject, Why: err.Error()}
 	}
+	stored := p.objects[id]
+	edit := Edit{ObjectID: id, Action: Update, Object: obj}
+	switch stored := stored.(type) {
+	case *corev1.Service:
+		edit.Target = p.compareTargets(stored, obj.(*corev1.Service), setsPorts(manifest))
+	case *corev1.Node:
+		p.checkNodeLabels(stored, obj.(*corev1.Node))
+	}
+	_, _ = k.strip(obj) // it works in place, and cannot fail
+	if err := p.quotas.check(stored, obj); err != nil {
+		return Edit{ObjectID: id, Action: Reject, Why: err.Error()}
+	}
 	if isConfiguration := k.ChartValue != ""; isConfiguration && id.Namespace != p.state.Namespace {
 		why := "Herald reads only namespace " + p.state.Namespace + ": set metadata.namespace"
 		return Edit{ObjectID: id, Action: Ignore, Why: why}
 	}
-	edit := Edit{ObjectID: id, Action: Update, Object: obj}
-	if stored := p.objects[id]; stored == nil {
+	if stored == nil {
 		edit.Action = Create
 	} else if p.sameContent(stored, obj) {
 		edit.Action = Keep
@@ -55,7 +66,6 @@ func (p *preview) admit(
 		return nil, fmt.Errorf("namespace %q does not exist: create it first", id.Namespace)
 	}
 	delete(manifest.Object, "status")
-	_, setsPorts, _ := unstructured.NestedFieldNoCopy(manifest.Object, "spec", "ports")
 	stored := p.objects[id]
 	merged, old, err := p.merged(k, manifest, isCandidate)
 	if err != nil {
@@ -67,13 +77,17 @@ func (p *preview) admit(
 	}
 	if svc, isService := obj.(*corev1.Service); isService {
 		previous, _ := stored.(*corev1.Service)
-		if err := checkService(svc, previous, setsPorts); err != nil {
+		if err := checkService(svc, previous, setsPorts(manifest)); err != nil {
 			return nil, err
 		}
 	}
 	p.setBuiltInDefaults(obj)
-	_, _ = k.strip(obj) // it works in place, and cannot fail
-	return obj, p.quotas.check(stored, obj)
+	return obj, nil
+}
+
+func setsPorts(manifest *unstructured.Unstructured) bool {
+	_, isSet, _ := unstructured.NestedFieldNoCopy(manifest.Object, "spec", "ports")
+	return isSet
 }
 
 func (p *preview) hasNamespace(name string) bool {
@@ -92,6 +106,9 @@ func (p *preview) merged(
 	}
 	if peer, isPeer := stored.(*v1beta2.BGPPeer); isPeer {
 		p.redactPassword(manifest, peer)
+	}
+	if svc, isService := stored.(*corev1.Service); isService {
+		stored = p.withSelector(svc)
 	}
 	if old, err = runtime.DefaultUnstructuredConverter.ToUnstructured(stored); err != nil {
 		return nil, nil, err

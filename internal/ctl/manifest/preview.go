@@ -24,8 +24,13 @@ type Changes struct {
 	Release *Release
 	// Notes say what was assumed.
 	Notes []string
-	// HasHiddenValues means that the manifests set a password or a sharing key whose current value a dump hides.
-	HasHiddenValues bool
+	// NewPasswords names the Secrets whose password changes.
+	NewPasswords []string
+	// Hidden has a message for each kind of value that the manifests set, and that the State hides. The changes assume
+	// what Options.HiddenValuesChange says. The messages apply only if other values would harm a Service.
+	Hidden []string
+	// Unchecked has a message for each change that can harm Services, and whose effect cannot be predicted.
+	Unchecked []string
 }
 
 // All returns the edits of the manifests, and then those of the release.
@@ -45,7 +50,19 @@ type Edit struct {
 	Object snapshot.Object
 	// Why explains an Action that has no Object.
 	Why string
+	// Target says whether an edit of a LoadBalancer Service changes where its traffic goes.
+	Target TargetChange
 }
+
+// TargetChange is what happens to a cluster.ServiceTarget.
+type TargetChange int
+
+// The changes of a target.
+const (
+	SameTarget TargetChange = iota
+	NewTarget
+	UnknownTarget // the dump does not have the current one
+)
 
 // Action is what happens to an object.
 type Action int
@@ -72,7 +89,7 @@ type Options struct {
 	Prune bool
 	// FromDump means that the State was loaded from a dump.
 	FromDump bool
-	// HiddenValuesChange assumes that the manifests change the values that a dump hides, instead of keeping them.
+	// HiddenValuesChange assumes that the manifests change the values that the State hides, instead of keeping them.
 	HiddenValuesChange bool
 }
 
@@ -110,7 +127,10 @@ func (previewer *Previewer) Preview(
 	if err := p.addRelease(ctx, objects); err != nil {
 		return nil, err
 	}
-	if len(p.changes.Edits) == 0 && p.changes.Release == nil {
+	if opt.Prune {
+		p.pruneInstallation(objects)
+	}
+	if len(p.changes.Edits) == 0 && p.changes.Release == nil && !p.hasRelevantObject {
 		p.note("None of the objects is of a kind that affects IPs or announcements.")
 	}
 	return &p.changes, nil
@@ -124,11 +144,14 @@ type preview struct {
 	// families are the IP families of the cluster, the primary one first.
 	families []corev1.IPFamily
 	managers map[cluster.ObjectID][]cluster.Manager
+	targets  map[cluster.ObjectID]cluster.ServiceTarget
 
 	// objects are the stored objects, after the edits so far.
 	objects map[cluster.ObjectID]snapshot.Object
 	quotas  quotas
 	changes Changes
+	// hasRelevantObject means that a Secret or a ConfigMap among the manifests affects the speakers.
+	hasRelevantObject bool
 }
 
 func newPreview(c *cluster.State, kinds kinds, opt Options) *preview {
@@ -138,11 +161,15 @@ func newPreview(c *cluster.State, kinds kinds, opt Options) *preview {
 		kinds:    kinds,
 		families: clusterFamilies(&c.Objects),
 		managers: map[cluster.ObjectID][]cluster.Manager{},
+		targets:  map[cluster.ObjectID]cluster.ServiceTarget{},
 		objects:  map[cluster.ObjectID]snapshot.Object{},
 		quotas:   quotas{},
 	}
 	for _, managed := range c.ManagedObjects {
 		p.managers[managed.ObjectID] = managed.Managers
+	}
+	for _, target := range c.Targets {
+		p.targets[target.ObjectID] = target
 	}
 	for _, list := range c.Lists() {
 		if kinds.byName[list.Kind] == nil {
@@ -165,9 +192,25 @@ func (p *preview) store(id cluster.ObjectID, obj snapshot.Object) {
 
 // note adds a note, unless it was added before.
 func (p *preview) note(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(p.changes.Notes, text) {
-		p.changes.Notes = append(p.changes.Notes, text)
+	p.changes.Notes = appendOnce(p.changes.Notes, fmt.Sprintf(format, args...))
+}
+
+// hide adds a message to Changes.Hidden.
+func (p *preview) hide(message string) { p.changes.Hidden = appendOnce(p.changes.Hidden, message) }
+
+// cannotTell adds a message to Changes.Unchecked. The format continues the words "diff cannot tell".
+func (p *preview) cannotTell(format string, args ...any) {
+	p.changes.Unchecked = appendOnce(p.changes.Unchecked, "diff cannot tell "+fmt.Sprintf(format, args...))
+}
+
+// oldDumpAdvice is for a dump without State.Installation.
+const oldDumpAdvice = "the dump is from an earlier version, so create a new one"
+
+func appendOnce(texts []string, text string) []string {
+	if slices.Contains(texts, text) {
+		return texts
 	}
+	return append(texts, text)
 }
 
 // selectObjects returns the objects that match the selector.
@@ -216,6 +259,7 @@ func (p *preview) add(ctx context.Context, manifest *unstructured.Unstructured) 
 	case k != nil:
 		p.changes.Edits = append(p.changes.Edits, p.edit(ctx, k, manifest, isApplier))
 	default:
-		p.noteSecret(manifest)
+		p.checkSecret(manifest)
+		p.checkExclusions(manifest)
 	}
 }

@@ -65,9 +65,53 @@ func (p *preview) visitedNamespaces(manifests []*unstructured.Unstructured) sets
 // isPrunable reports whether a stored object matches the selector, and was applied from a manifest.
 func (p *preview) isPrunable(id cluster.ObjectID) bool {
 	obj := p.objects[id]
+	return p.wasApplied(id) && chartobject.CreatedFor(obj) == "" && p.Selector.Matches(labels.Set(obj.GetLabels()))
+}
+
+func (p *preview) wasApplied(id cluster.ObjectID) bool {
 	managers, isKnown := p.managers[id]
-	wasApplied := !isKnown || slices.ContainsFunc(managers, isApplier)
-	return wasApplied && chartobject.CreatedFor(obj) == "" && p.Selector.Matches(labels.Set(obj.GetLabels()))
+	return !isKnown || slices.ContainsFunc(managers, isApplier)
+}
+
+// pruneInstallation is prune for Herald's own workloads and CRDs. It must follow addRelease.
+func (p *preview) pruneInstallation(manifests []*unstructured.Unstructured) {
+	if p.state.Installation == nil {
+		p.cannotTell("whether Herald's workloads or CRDs are pruned: %s", oldDumpAdvice)
+		return
+	}
+	listed := sets.New[cluster.ObjectID]()
+	for _, obj := range manifests {
+		id := cluster.IDOf(obj.GetKind(), obj)
+		if id.Kind == cluster.KindCRD {
+			id.Namespace = "" // setNamespaces does not know that it is cluster-scoped
+		}
+		listed.Insert(id)
+	}
+	hasController := slices.ContainsFunc(manifests, isControllerDeployment)
+	_, hasOneDaemonSet := p.state.SpeakerDaemonSet()
+	for _, obj := range p.state.Installation.Objects {
+		if listed.Has(obj.ObjectID) || !p.wasApplied(obj.ObjectID) || !p.Selector.Matches(labels.Set(obj.Labels)) {
+			continue
+		}
+		p.changes.Edits = append(p.changes.Edits, p.delete(obj.ObjectID, "it is not in the files"))
+		switch {
+		case obj.Kind == cluster.KindDeployment && hasController: // it is renamed
+		case obj.Kind == cluster.KindDaemonSet && hasOneDaemonSet:
+			p.removeSpeakers()
+		default:
+			p.cannotTell("what happens to Services without Herald's %s", obj.Kind)
+		}
+	}
+}
+
+// removeSpeakers records that their DaemonSet is deleted. That has no effect if the manifests have another one.
+func (p *preview) removeSpeakers() {
+	if p.changes.Release == nil {
+		p.changes.Release = p.unchangedRelease()
+	}
+	if release := p.changes.Release; release.Speaker == nil {
+		release.NoSpeakers = true
+	}
 }
 
 func (p *preview) delete(id cluster.ObjectID, why string) Edit {

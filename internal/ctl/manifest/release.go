@@ -17,7 +17,6 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -29,49 +28,55 @@ type Release struct {
 	IgnoreExcludeLB bool
 	DrainOnCordon   bool
 	NoSpeakers      bool
-	// Speaker is the speakers' Pod spec, or nil if the manifests lack it.
+	// Speaker has the fields of the speakers' Pod spec that select nodes. It is nil if the manifests lack them.
 	Speaker *corev1.PodSpec
+	// RestartsSpeakers means that the running speakers are replaced.
+	RestartsSpeakers bool
 	// Edits are what the controller does with the objects in the chart values. It pauses the allocator meanwhile.
 	Edits []Edit
 }
 
-// podSpecOf returns the Pod spec and the arguments of a component, if obj is Herald's workload of that kind for it.
-func podSpecOf(obj *unstructured.Unstructured, kind, component string) (*corev1.PodSpec, cluster.Args) {
+// templateOf returns the Pod template and the arguments of a component, if obj is Herald's workload of that kind for
+// it.
+func templateOf(obj *unstructured.Unstructured, kind, component string) (*corev1.PodTemplateSpec, cluster.Args) {
 	if obj.GroupVersionKind() != appsv1.SchemeGroupVersion.WithKind(kind) {
 		return nil, nil
 	}
-	fields, _, _ := unstructured.NestedMap(obj.Object, "spec", "template", "spec")
-	spec := &corev1.PodSpec{}
-	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, spec) != nil {
+	fields, _, _ := unstructured.NestedMap(obj.Object, "spec", "template")
+	template := &corev1.PodTemplateSpec{}
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, template) != nil {
 		return nil, nil
 	}
-	i := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == component })
-	if i < 0 || obj.GetLabels()[kube.LabelComponent] != component {
+	args, isHerald := cluster.ComponentArgs(obj, &template.Spec, component)
+	if !isHerald {
 		return nil, nil
 	}
-	// An alias for a subchart changes the labels.
-	args := cluster.Args(spec.Containers[i].Args)
-	_, hasObjects := args.Value("chart-objects")
-	_, hasSavedPlan := args.Value("saved-plan")
-	if !cluster.HasHeraldLabels(obj.GetLabels()) && !hasObjects && !hasSavedPlan {
-		return nil, nil
-	}
-	return spec, args
+	return template, args
 }
 
 func isControllerDeployment(obj *unstructured.Unstructured) bool {
-	spec, _ := podSpecOf(obj, "Deployment", api.ComponentController)
-	return spec != nil
+	template, _ := templateOf(obj, cluster.KindDeployment, api.ComponentController)
+	return template != nil
+}
+
+// unchangedRelease returns a Release with the flags that Herald runs with.
+func (p *preview) unchangedRelease() *Release {
+	return &Release{
+		LBClass:         p.state.LBClass,
+		IgnoreExcludeLB: p.state.IgnoreExcludeLB,
+		DrainOnCordon:   p.state.DrainOnCordon,
+		NoSpeakers:      p.state.NoSpeakers,
+	}
 }
 
 // addRelease reads the flags of Herald's workloads, if they are among the manifests.
 func (p *preview) addRelease(ctx context.Context, manifests []*unstructured.Unstructured) error {
-	release := &Release{LBClass: p.state.LBClass, DrainOnCordon: p.state.DrainOnCordon, NoSpeakers: p.state.NoSpeakers}
+	release := p.unchangedRelease()
 	var controller *unstructured.Unstructured
 	for _, obj := range manifests {
 		isOwn := obj.GetNamespace() == p.state.Namespace
-		if spec, args := podSpecOf(obj, "DaemonSet", api.ComponentSpeaker); spec != nil && isOwn {
-			release.Speaker = spec
+		if template, args := templateOf(obj, cluster.KindDaemonSet, api.ComponentSpeaker); template != nil && isOwn {
+			p.applySpeakers(release, obj, template)
 			release.DrainOnCordon = args.Bool("drain-on-cordon", false)
 			release.IgnoreExcludeLB = args.Bool("ignore-exclude-lb", false)
 			p.changes.Release = release
@@ -89,7 +94,7 @@ func (p *preview) addRelease(ctx context.Context, manifests []*unstructured.Unst
 	if controller == nil {
 		return nil
 	}
-	_, args := podSpecOf(controller, "Deployment", api.ComponentController)
+	_, args := templateOf(controller, cluster.KindDeployment, api.ComponentController)
 	text, _ := args.Value("chart-objects")
 	values, err := chartobject.Parse(text)
 	if err != nil {

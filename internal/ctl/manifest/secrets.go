@@ -3,9 +3,12 @@
 package manifest
 
 import (
+	"fmt"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/api/v1beta2"
@@ -16,6 +19,9 @@ import (
 // A State has a placeholder for each BGP password, and a dump has aliases for the sharing keys. The functions in this
 // file give the manifests the same form, so that an unchanged value compares as equal.
 
+const hiddenInDump = "the dump cannot show whether the files change a BGP password or a sharing key, " +
+	"which would harm a Service: run diff without --from"
+
 // redactPassword replaces the password in the manifest of a BGPPeer with the placeholder, unless it is a new one.
 func (p *preview) redactPassword(manifest *unstructured.Unstructured, stored *v1beta2.BGPPeer) {
 	password, _, _ := unstructured.NestedString(manifest.Object, "spec", "password")
@@ -25,23 +31,51 @@ func (p *preview) redactPassword(manifest *unstructured.Unstructured, stored *v1
 	digest, isKnown := p.state.Passwords[stored.Name]
 	if !isKnown {
 		p.note("A dump hides BGP passwords, so diff assumes that existing BGPPeers keep theirs.")
-		p.changes.HasHiddenValues = true
+		p.hide(hiddenInDump)
 	}
 	if (!isKnown && !p.HiddenValuesChange) || digest == cluster.DigestOf(password) {
 		manifest.Object["spec"].(map[string]any)["password"] = cluster.RedactedPassword
 	}
 }
 
-// noteSecret adds a note if an object is a Secret with the password of a BGPPeer.
-func (p *preview) noteSecret(obj *unstructured.Unstructured) {
-	if obj.GetKind() != "Secret" || obj.GetNamespace() != p.state.Namespace {
+// SecretNames returns the names of the Secrets among some manifests, for cluster.ReadOptions.
+func SecretNames(objects []*unstructured.Unstructured) (names []string) {
+	for _, obj := range objects {
+		if isSecret(obj) {
+			names = appendOnce(names, obj.GetName())
+		}
+	}
+	return names
+}
+
+func isSecret(obj *unstructured.Unstructured) bool {
+	return obj.GroupVersionKind() == corev1.SchemeGroupVersion.WithKind("Secret")
+}
+
+// checkSecret finds out whether a Secret changes the password of a BGPPeer. It skips other objects.
+func (p *preview) checkSecret(obj *unstructured.Unstructured) {
+	name := obj.GetName()
+	if !isSecret(obj) || obj.GetNamespace() != p.state.Namespace || !p.state.IsPasswordSecret(name) {
 		return
 	}
-	for _, peer := range p.state.Peers {
-		if peer.Spec.PasswordSecret.Name == obj.GetName() {
-			p.note("diff does not read Secrets. If the password in %s changes, the sessions of BGPPeer %s reset.",
-				obj.GetName(), peer.Name)
-		}
+	p.hasRelevantObject = true
+	var secret corev1.Secret
+	err := runtime.DefaultUnstructuredConverter.FromUnstructured(obj.Object, &secret)
+	isEncrypted := obj.Object["sops"] != nil
+	digest, isKnown := p.state.SecretPasswords[name]
+	isChanged := p.HiddenValuesChange
+	const hidden = "diff cannot tell whether Secret %s has a new password, which would harm a Service: " +
+		"%s, or leave it out of the input"
+	switch {
+	case err != nil || isEncrypted:
+		p.hide(fmt.Sprintf(hidden, name, "pass it as a valid, decrypted Secret"))
+	case !isKnown:
+		p.hide(fmt.Sprintf(hidden, name, "use an account that may get it, without --from"))
+	default:
+		isChanged = digest != cluster.DigestOfSecret(&secret)
+	}
+	if isChanged {
+		p.changes.NewPasswords = append(p.changes.NewPasswords, name)
 	}
 }
 
@@ -75,7 +109,7 @@ func (p *preview) aliasSharingKeys(objects []*unstructured.Unstructured) {
 	}
 	for _, obj := range sharing {
 		p.note("A dump hides sharing keys, so diff assumes that existing Services keep theirs.")
-		p.changes.HasHiddenValues = true
+		p.hide(hiddenInDump)
 		if key, annotation := sharingKey(obj); aliases[key] != "" {
 			annotations := obj.GetAnnotations()
 			annotations[annotation] = aliases[key]

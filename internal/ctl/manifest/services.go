@@ -5,7 +5,7 @@ package manifest
 import (
 	"cmp"
 	"errors"
-	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -41,6 +42,41 @@ func (p *preview) setBuiltInDefaults(obj snapshot.Object) {
 		}
 		p.setClusterIPs(spec)
 	}
+}
+
+// withSelector returns a stored Service with the selector that stripping has removed, if that is known.
+func (p *preview) withSelector(stored *corev1.Service) *corev1.Service {
+	target, isKnown := p.targets[cluster.IDOf(cluster.KindService, stored)]
+	if !isKnown {
+		return stored
+	}
+	svc := new(*stored)
+	svc.Spec.Selector = target.Selector
+	return svc
+}
+
+// compareTargets compares a stored Service with its edited version, which has not been stripped yet. That has its
+// targetPorts only if the manifest sets the ports.
+func (p *preview) compareTargets(stored, edited *corev1.Service, setsPorts bool) TargetChange {
+	if stored.Spec.Type != corev1.ServiceTypeLoadBalancer || edited.Spec.Type != corev1.ServiceTypeLoadBalancer {
+		return SameTarget
+	}
+	after := cluster.TargetOf(edited)
+	before, isKnown := p.targets[after.ObjectID]
+	switch {
+	case !isKnown:
+		return UnknownTarget
+	case !maps.Equal(before.Selector, after.Selector):
+		return NewTarget
+	case !setsPorts:
+		return SameTarget
+	}
+	for port, old := range before.TargetPorts {
+		if next, isKept := after.TargetPorts[port]; isKept && next != old {
+			return NewTarget
+		}
+	}
+	return SameTarget
 }
 
 // keepAssignedFields adds to the manifest of a Service the fields that the API server keeps if an update omits them.
@@ -82,7 +118,7 @@ func checkPorts(ports []corev1.ServicePort) (errs field.ErrorList) {
 		for _, problem := range validation.IsValidPortNum(int(port.Port)) {
 			errs = append(errs, field.Invalid(path.Child("port"), port.Port, problem))
 		}
-		number := fmt.Sprintf("%d/%s", port.Port, cmp.Or(port.Protocol, corev1.ProtocolTCP))
+		number := cluster.PortKey(port)
 		switch {
 		case numbers.Has(number):
 			errs = append(errs, field.Duplicate(path, number))

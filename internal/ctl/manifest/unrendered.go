@@ -28,15 +28,21 @@ func deploysChart(obj *unstructured.Unstructured) bool {
 	}, obj.GroupVersionKind().GroupKind())
 }
 
+// isFluxKustomization reports whether an object makes Flux apply a directory. Its path says nothing about the content.
+func isFluxKustomization(obj *unstructured.Unstructured) bool {
+	kustomization := schema.GroupKind{Group: "kustomize.toolkit.fluxcd.io", Kind: "Kustomization"}
+	return obj.GroupVersionKind().GroupKind() == kustomization
+}
+
 // checkUnrendered returns an error for an object that deploys Herald's chart, unless the rendered chart is among the
-// manifests too. Other charts may have Services, so they get a note.
+// manifests too. Other charts and directories may have Services, so they get a note.
 func (p *preview) checkUnrendered(objects []*unstructured.Unstructured) error {
 	isRendered := slices.ContainsFunc(objects, isControllerDeployment)
 	var others []string
 	for _, obj := range objects {
 		switch {
-		case !deploysChart(obj):
-		case !namesHerald(obj, objects):
+		case !deploysChart(obj) && !isFluxKustomization(obj):
+		case isFluxKustomization(obj) || !namesHerald(obj, objects):
 			others = append(others, obj.GetKind()+" "+obj.GetName())
 		case !isRendered:
 			return fmt.Errorf("%s %s deploys Herald's chart, which diff cannot render. "+
