@@ -38,8 +38,6 @@ type Objects struct {
 	ResourceQuotas []*corev1.ResourceQuota      `json:"resourceQuotas,omitempty"`
 	// NodePods are the Pods on the speaker's own node. Only a speaker with NET_ADMIN reads them.
 	NodePods []*corev1.Pod `json:"-"`
-	// DeletedPools are those that a speaker has just seen go. Advertisements still select them by their labels.
-	DeletedPools []*v1beta1.IPAddressPool `json:"-"`
 
 	Pools             []*v1beta1.IPAddressPool    `json:"ipAddressPools,omitempty"`
 	L2Advertisements  []*v1beta1.L2Advertisement  `json:"l2Advertisements,omitempty"`
@@ -47,6 +45,9 @@ type Objects struct {
 	Peers             []*v1beta2.BGPPeer          `json:"bgpPeers,omitempty"`
 	BFDProfiles       []*v1beta1.BFDProfile       `json:"bfdProfiles,omitempty"`
 	Communities       []*v1beta1.Community        `json:"communities,omitempty"`
+
+	// DeletedPools are those that a speaker has just seen go. Advertisements still select them by their labels.
+	DeletedPools []*v1beta1.IPAddressPool `json:"-"`
 
 	Reservations []*v1alpha1.IPReservation `json:"ipReservations,omitempty"` // of all namespaces
 
