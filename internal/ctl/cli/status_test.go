@@ -86,6 +86,9 @@ func listOf(path, items string) string {
 			return fmt.Sprintf(list, gvk.GroupVersion(), gvk.Kind, items)
 		}
 	}
+	if strings.Contains(path, "/customresourcedefinitions/") { // the metadata client needs a kind
+		return `{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata"}`
+	}
 	return "{}"
 }
 
