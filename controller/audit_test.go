@@ -18,6 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/testing/churn"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 func TestAuditLog(t *testing.T) {
@@ -76,7 +78,7 @@ func TestAuditLog(t *testing.T) {
 // An audit log that follows each change knows the same IPs as that of a new leader.
 func TestAuditLogFollowsChanges(t *testing.T) {
 	t.Parallel()
-	c := newHostedCluster(1)
+	c := churn.New(seeds.First(t))
 	audit := newAuditLog(discard())
 	var services serviceTable
 	known := func(a *auditLog) map[serviceID][]netip.Addr {
@@ -86,10 +88,10 @@ func TestAuditLogFollowsChanges(t *testing.T) {
 		return withIPs
 	}
 	for step := range 1000 {
-		for range c.IntN(4) {
-			c.edit()
+		for range c.IntN(12) {
+			c.Edit()
 		}
-		services = snapshot.Relisted(services, c.objs.Services)
+		services = snapshot.Relisted(services, c.Objects().Services)
 		if want, got := known(newAuditLog(discard())), known(audit); !maps.EqualFunc(want, got, slices.Equal) {
 			t.Fatalf("step %d: logged %v, want %v", step, got, want)
 		}
