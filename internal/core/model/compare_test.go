@@ -3,17 +3,14 @@
 package model_test
 
 import (
-	"net/netip"
-	"reflect"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/fields"
 )
 
-// TestCompareAnnouncement changes each field of an advertisement in turn. It finds the fields by
-// reflection, so it fails if a new one is not compared.
+// TestCompareAnnouncement changes each field of an advertisement in turn, so it fails if a new one is not compared.
 func TestCompareAnnouncement(t *testing.T) {
 	t.Parallel()
 	checkAllFieldsCompared(t, (*model.L2Advertisement).CompareAnnouncement)
@@ -22,74 +19,39 @@ func TestCompareAnnouncement(t *testing.T) {
 
 func checkAllFieldsCompared[T any](t *testing.T, compare func(a, b *T) int) {
 	t.Helper()
-	var base T
-	for i, f := range leafFields(reflect.ValueOf(&base).Elem(), "") {
-		var changed T
-		increase(t, leafFields(reflect.ValueOf(&changed).Elem(), "")[i])
-		forward := compare(&base, &changed)
-		backward := compare(&changed, &base)
+	// These have no influence on how an IP is announced.
+	ignored := []string{"Name", "Scope.AllPools", "Scope.Pools", "Scope.ServiceSelectors", "Unaggregated"}
+	for c := range fields.Changes[T](t) {
+		forward := compare(c.Before, c.After)
+		backward := compare(c.After, c.Before)
 		want := -1
-		if onlySelects(f.path) || strings.HasPrefix(f.path, ".Unaggregated") {
+		if c.In(ignored...) {
 			want = 0
 		}
 		if forward != want || backward != -want {
-			t.Errorf("%T%s: compares as %d and %d, want %d and %d", base, f.path, forward, backward, want, -want)
+			t.Errorf("%T.%s: compares as %d and %d, want %d and %d", *c.After, c.Path, forward, backward, want, -want)
 		}
 	}
 }
 
-// onlySelects reports whether a field has no influence on how an IP is announced.
-func onlySelects(path string) bool {
-	for _, prefix := range []string{".Name", ".Scope.AllPools", ".Scope.Pools", ".Scope.ServiceSelectors"} {
-		if strings.HasPrefix(path, prefix) {
-			return true
-		}
+// TestUsedNodeLabels checks each field named Key in a snapshot. It must count as a node label, unless it is known to
+// be something else.
+func TestUsedNodeLabels(t *testing.T) {
+	t.Parallel()
+	notAboutNodes := []string{
+		"Pools.Pin",
+		"Pools.Quotas",
+		"Reservations",
+		"L2Advertisements.Scope.ServiceSelectors",
+		"BGPAdvertisements.Scope.ServiceSelectors",
 	}
-	return false
-}
-
-// field is a settable value within a struct.
-type field struct {
-	path  string
-	value reflect.Value
-}
-
-// leafFields returns all scalar values within v. It gives each slice one element.
-func leafFields(v reflect.Value, path string) []field {
-	if v.Kind() == reflect.Slice {
-		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-	}
-	var out []field
-	switch {
-	case v.Kind() == reflect.Slice || v.Kind() == reflect.Array:
-		for i := range v.Len() {
-			out = append(out, leafFields(v.Index(i), path+"["+strconv.Itoa(i)+"]")...)
+	for c := range fields.Changes[model.Snapshot](t) {
+		if !strings.HasSuffix(c.Path, ".Key") {
+			continue
 		}
-	case v.Kind() == reflect.Struct && v.Type() != reflect.TypeFor[netip.Addr]():
-		for i := range v.NumField() {
-			out = append(out, leafFields(v.Field(i), path+"."+v.Type().Field(i).Name)...)
+		used := len(c.After.UsedNodeLabels()) > len(c.Before.UsedNodeLabels())
+		if want := !c.In(notAboutNodes...); used != want {
+			t.Errorf("%s counts as a node label: %t, want %t", c.Path, used, want)
 		}
-	default:
-		out = append(out, field{path: path, value: v})
-	}
-	return out
-}
-
-// increase sets a field to a value that is greater than its zero value.
-func increase(t *testing.T, f field) {
-	t.Helper()
-	switch v := f.value; {
-	case v.CanInt():
-		v.SetInt(1)
-	case v.CanUint():
-		v.SetUint(1)
-	case v.Kind() == reflect.Bool:
-		v.SetBool(true)
-	case v.Kind() == reflect.String:
-		v.SetString("x")
-	case v.Type() == reflect.TypeFor[netip.Addr]():
-		v.Set(reflect.ValueOf(netip.MustParseAddr("192.0.2.1")))
-	default:
-		t.Fatalf("%s: teach this test to change a %s", f.path, v.Type())
 	}
 }
