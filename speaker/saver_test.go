@@ -20,6 +20,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/fields"
 )
 
 // saving is a saveReconciler with its input.
@@ -98,6 +99,20 @@ func TestSavedFileEqualsInput(t *testing.T) {
 			wantSaved(t, s.save(t), s.input)
 		}
 	}
+}
+
+// TestOnlySavedFieldsAreAppended changes each field of the input in turn.
+func TestOnlySavedFieldsAreAppended(t *testing.T) {
+	t.Parallel()
+	var encoder changeEncoder
+	appends := func(saved, current *planInput) bool {
+		member, err := encoder.encode(current, saved)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return member != nil
+	}
+	fields.CheckCompared(t, appends, "Started", "Leaving", "Problems", "Outdated", "Saved")
 }
 
 // TestTornChange cuts a file at each byte of its last change, as a kill during the write may do.
