@@ -32,6 +32,7 @@ var vip = netip.MustParseAddr("192.0.2.1")
 type pair struct {
 	network fake.Network
 	nodes   map[model.NodeName]*testNode
+	tap     Tap // may be nil
 
 	mu     sync.Mutex // guards story
 	events []string
@@ -139,6 +140,7 @@ func (p *pair) start(t *testing.T, name model.NodeName, newer bool) *testNode {
 			Responder:  n,
 			Gossip:     n,
 			PodPorts:   n.pods,
+			Tap:        p.tap,
 			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "192.0.2.11/24")),
 		},
 		Election: election.Config{

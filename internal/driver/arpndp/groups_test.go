@@ -125,6 +125,25 @@ func TestFailedJoinIsRetried(t *testing.T) {
 	})
 }
 
+// TestGroupsFollowShims adds and removes a shim while the VIPs stay the same.
+func TestGroupsFollowShims(t *testing.T) {
+	t.Parallel()
+	vethPair(t, "parent0")
+	vethPair(t, "shim0")
+	parent, shim := localInterface(t, "parent0"), localInterface(t, "shim0")
+	vips := l2.VIPsOf(own(parent, vip6).VIPs...)
+	g := groups{wanted: map[group]int{}, joined: map[group]int{}, sockets: map[int]int{}}
+	t.Cleanup(func() { _ = g.set(l2.Desired{}) })
+	for _, shims := range [][]l2.Shim{nil, {{Interface: shim, Parent: parent.Index}}, nil} {
+		if err := g.set(l2.Desired{VIPs: vips, Shims: shims}); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := joined(t, "shim0", l2.SolicitedNode(vip6)), shims != nil; got != want {
+			t.Errorf("with the shims %v, shim0 is in the group: %t, want %t", shims, got, want)
+		}
+	}
+}
+
 // TestAnnouncedWhileJoining: an address is announced, although the node is not done with the groups of others.
 func TestAnnouncedWhileJoining(t *testing.T) {
 	t.Parallel()
