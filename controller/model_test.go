@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 var (
@@ -28,7 +29,7 @@ const opsPerHistory = 500
 // in model_invariants_test.go, model_revocation_test.go and model_quota_test.go.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	first := *firstSeed
+	first := *firstSeed + seeds.First(t)
 	n := (*ops + opsPerHistory - 1) / opsPerHistory
 	if testing.Short() {
 		n = 1 + n/50

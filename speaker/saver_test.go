@@ -21,6 +21,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/fields"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 // saving is a saveReconciler with its input.
@@ -89,7 +90,7 @@ func (s *saving) changeAtRandom(rng *rand.Rand) {
 // TestSavedFileEqualsInput reads the file after each save of random histories. A save covers up to three changes.
 func TestSavedFileEqualsInput(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(10) {
+	for seed := range seeds.Range(t, 10) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		s := newSaving(t)
 		for range 40 {

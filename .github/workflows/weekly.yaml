@@ -1,4 +1,4 @@
-# Runs the simulation and the soak test with new seeds, the fuzz tests, and the oldest supported Kubernetes version.
+# Runs the randomized tests with new seeds, the fuzz tests, and the oldest supported Kubernetes version.
 name: weekly
 on:
   schedule:
@@ -12,6 +12,10 @@ jobs:
     with:
       # Each run gets its own range of seeds. A failure prints its seed.
       command: make sim FIRST_SEED=$((GITHUB_RUN_NUMBER * 1000000))
+  new-seeds:
+    uses: ./.github/workflows/test.yaml
+    with:
+      command: SEED=$((GITHUB_RUN_NUMBER * 1000000)) make test
   soak:
     uses: ./.github/workflows/test.yaml
     with:

@@ -20,6 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/announcedtest"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 	"github.com/heraldlb/herald/speaker/announced"
 	"github.com/heraldlb/herald/speaker/audit"
 )
@@ -198,7 +199,7 @@ func (r replay) newLog() *audit.Log {
 // An update covers up to three changes.
 func TestLogEqualsNewOne(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range seeds.Range(t, 60) {
 		h := announcedtest.New(seed)
 		got := replay{}
 		following := got.newLog()

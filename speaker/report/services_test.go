@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/testing/announcedtest"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 	"github.com/heraldlb/herald/speaker/announced"
 	"github.com/heraldlb/herald/speaker/report"
 )
@@ -113,7 +114,7 @@ func describe(writes []status.Write) (lines []string) {
 func TestReporterEqualsNewOne(t *testing.T) {
 	t.Parallel()
 	created := 0
-	for seed := range uint64(60) {
+	for seed := range seeds.Range(t, 60) {
 		n := newReportingNode(seed)
 		var following report.Reporter
 		for step := range 100 {

@@ -24,7 +24,6 @@ var (
 	chaosFor     = flag.Duration("chaos", 35*time.Second, "minimum duration of TestControllerChaos")
 	chaosProgram = flag.String("chaos-controller", "",
 		"controller binary for TestControllerChaos (default: bin/controller)")
-	chaosSeed = flag.Uint64("chaos-seed", uint64(time.Now().UnixNano()), "random seed for TestControllerChaos")
 )
 
 // chaos is a cluster with two controllers, random edits and random faults.
@@ -42,9 +41,10 @@ type chaos struct {
 // checks every Service event.
 func TestControllerChaos(t *testing.T) {
 	t.Parallel()
-	c := &chaos{cluster: dedicatedCluster(t), Rand: rand.New(rand.NewPCG(*chaosSeed, 0)), counts: map[string]int{}}
+	seed := randomSeed(t)
+	c := &chaos{cluster: dedicatedCluster(t), Rand: rand.New(rand.NewPCG(seed, 0)), counts: map[string]int{}}
 	c.program = cmp.Or(*chaosProgram, c.program)
-	t.Logf("rerun with -chaos-seed %d (timing is not reproducible)", *chaosSeed)
+	t.Logf("rerun with SEED=%d (timing is not reproducible)", seed)
 	c.watcher = watchServices(t, c.kube)
 	for _, p := range chaosPools() {
 		c.createPool(t, p.name, p.variants[0])
@@ -54,7 +54,7 @@ func TestControllerChaos(t *testing.T) {
 		c.watcher.setPool(p, 0)
 	}
 	var proxy *faultProxy
-	c.config, proxy = startFaultProxy(t, c.config, *chaosSeed)
+	c.config, proxy = startFaultProxy(t, c.config, seed)
 	for i := range c.replicas {
 		c.replicas[i] = c.start(t)
 	}

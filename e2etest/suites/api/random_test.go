@@ -4,6 +4,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -13,17 +14,19 @@ import (
 	"testing"
 )
 
-// random compares the CEL overlap rule with a reference implementation on random pools, half of which overlap. Set SEED
-// to reproduce a run.
-func (s suite) random(t *testing.T) {
-	seed := rand.Uint64()
-	if s := os.Getenv("SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seed = n
+// randomSeed returns the seed of the randomized tests. It is fixed, unless the SEED environment variable sets another.
+func randomSeed(t *testing.T) uint64 {
+	t.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SEED"), "0"), 10, 64)
+	if err != nil {
+		t.Fatalf("SEED: %v", err)
 	}
+	return seed
+}
+
+// random compares the CEL overlap rule with a reference implementation on random pools, half of which overlap.
+func (s suite) random(t *testing.T) {
+	seed := randomSeed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for i := range 150 {
 		wantOverlap := i%2 == 0

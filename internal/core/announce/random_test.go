@@ -14,12 +14,13 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 // TestRandom compares the plans for random clusters with a naive reference implementation.
 func TestRandom(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := seeds.First(t)
 	rounds := 300
 	if testing.Short() {
 		rounds = 15

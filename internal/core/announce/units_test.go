@@ -14,6 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 // about returns all that a plan says about one Service.
@@ -191,7 +192,7 @@ func sharedIPs(units *announce.Units) (n int) {
 func TestUnitsEqualFullPlan(t *testing.T) {
 	t.Parallel()
 	shared := 0
-	for seed := range uint64(200) {
+	for seed := range seeds.Range(t, 200) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		config := richConfig(rng)
 		var services model.Services

@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 const self = model.NodeName("n1")
@@ -390,8 +391,7 @@ func TestPasswordIsRedacted(t *testing.T) {
 // TestPlanRandom compares random plans with a naive reference implementation, and checks that they are deterministic.
 func TestPlanRandom(t *testing.T) {
 	t.Parallel()
-	for range 2000 {
-		seed := rand.Uint64()
+	for seed := range seeds.Range(t, 2000) {
 		s := randomCluster(rand.New(rand.NewPCG(seed, 0)))
 		w := plan(&s)
 		if diff := cmp.Diff(referenceRoutes(&s), lines(w)); diff != "" {

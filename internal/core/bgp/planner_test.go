@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 // changeService replaces, adds or deletes a Service, and returns the VIPs. Those that are unchanged keep their pointers.
@@ -29,7 +30,7 @@ func TestUpdatesEqualFullPlan(t *testing.T) {
 		Addresses: []netip.Addr{addr("198.51.100.1")},
 		Routers:   []netip.Addr{addr("192.0.2.254")},
 	}}
-	for seed := range uint64(100) {
+	for seed := range seeds.Range(t, 100) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		s := randomCluster(r)
 		var planner bgp.Planner
@@ -63,7 +64,7 @@ func TestUpdatesEqualFullPlan(t *testing.T) {
 // A HandoffGate passes on the newest entry of each VIP that has been ready, or has timed out, since it became desired.
 func TestHandoffGateFollowsChanges(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(50) {
+	for seed := range seeds.Range(t, 50) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		s := cluster()
 		var gate bgp.HandoffGate

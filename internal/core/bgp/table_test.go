@@ -15,6 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 // peerTable is a router: it applies the updates that it gets.
@@ -47,8 +48,9 @@ func TestRandomTables(t *testing.T) {
 	if testing.Short() {
 		rounds = 10
 	}
+	first := seeds.First(t)
 	for n := range rounds {
-		seed := rand.Uint64()
+		seed := first + uint64(n)
 		r := rand.New(rand.NewPCG(seed, 0))
 		cfg := config()
 		cfg.Key.V6 = true

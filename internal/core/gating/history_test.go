@@ -15,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/table"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 func ipAt(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}) }
@@ -60,7 +61,7 @@ func changeService(r *rand.Rand, services model.Services) model.Services {
 func TestChangesEqualFullPlans(t *testing.T) {
 	t.Parallel()
 	node := readiness.Node{HasRules: true}
-	for seed := range uint64(100) {
+	for seed := range seeds.Range(t, 100) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		ports := fixedPorts{}
 		following, full := newGate(ports), newGate(ports)

@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 var (
@@ -26,7 +27,7 @@ var (
 // TestRandom edits random clusters, and checks each plan against the reference implementation and the invariants.
 func TestRandom(t *testing.T) {
 	t.Parallel()
-	first := uint64(1)
+	first := 1 + seeds.First(t)
 	n := *clusters
 	if testing.Short() {
 		n = 1 + n/25
@@ -36,11 +37,11 @@ func TestRandom(t *testing.T) {
 		n = 1
 	}
 	// regression seeds
-	seeds := []uint64{1798319757568458200, 1798320051276103750, 1798320120990477366, 1798320121334231541}
+	all := []uint64{1798319757568458200, 1798320051276103750, 1798320120990477366, 1798320121334231541}
 	for i := range n {
-		seeds = append(seeds, first+uint64(i))
+		all = append(all, first+uint64(i))
 	}
-	for _, s := range seeds {
+	for _, s := range all {
 		w := newWorld(s)
 		for step := range 12 {
 			w.edit()

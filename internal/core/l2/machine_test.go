@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 var (
@@ -153,7 +155,7 @@ func cmpAddr() cmp.Option {
 // interfaces that are desired for it, with their MACs.
 func TestSetAgainstModel(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := seeds.First(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	m := New(DefaultConfig())
 	now := start

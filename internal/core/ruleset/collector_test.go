@@ -13,6 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 func ipAt(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}) }
@@ -54,7 +55,7 @@ func changeService(r *rand.Rand, services model.Services) model.Services {
 
 func TestCollectorEqualsFullPlan(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(50) {
+	for seed := range seeds.Range(t, 50) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var collector ruleset.Collector
 		plan := (&announce.Units{Self: "n1"}).Update(twoPools(), model.Services{})

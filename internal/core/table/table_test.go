@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/table"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 type key int
@@ -78,7 +79,7 @@ func (v version) checkSince(t *testing.T, old version) {
 // TestEqualsBuiltInMap compares each version of random histories with a map, also after later versions were made.
 func TestEqualsBuiltInMap(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(100) {
+	for seed := range seeds.Range(t, 100) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		history := []version{{want: map[key]int{}}}
 		for range 60 {

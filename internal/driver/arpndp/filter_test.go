@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipspan"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 func spansOf(tails []uint32) []ipspan.Span {
@@ -86,7 +87,7 @@ func passes(t *testing.T, vm *bpf.VM, frame []byte) bool {
 // and compares with a look into the list.
 func TestFilterAgainstSpans(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := seeds.First(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 300 {
 		var values []uint32

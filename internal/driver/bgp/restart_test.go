@@ -20,6 +20,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/seeds"
 )
 
 const frrPlain = frrGlobal + `
@@ -198,7 +199,7 @@ protocol bgp node {
 	// Message counts would miss a reset, because a session that replaces another one counts from zero.
 	upSince := map[string]time.Time{"frr": stateOf(d, "frr").Since, "bird": stateOf(d, "bird").Since}
 
-	seed := rand.Uint64()
+	seed := seeds.First(t)
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 1))
 	for range events {
