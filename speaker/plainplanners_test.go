@@ -48,7 +48,7 @@ func TestDaemonEqualsPlainPlanners(t *testing.T) {
 			wantSameServices(t, &snap, p.services)
 			wantSamePlan(t, &snap, &plan, p.units)
 			wantSameRoutes(t, &snap, &plan, p.units)
-			wantSameEngineInput(t, &plan, &r.engineInput)
+			wantSameEngineInput(t, &snap, &plan, &r.engineInput)
 		}
 		// A periodic full plan may have corrected a mistake just before a comparison.
 		churn.WantEqual(t, "corrected differences", 0, testutil.ToFloat64(r.metrics.Client.PlanDifferences))
@@ -198,8 +198,13 @@ func sessionsOf(config *model.Snapshot, routes []announce.Announcement) []bgp.Se
 	return bgp.Plan(resolved, churn.Node, routes, bgp.Inputs{Secret: secret}).Sessions
 }
 
-func wantSameEngineInput(t *testing.T, plan *announce.Result, in *engineInput) {
+func wantSameEngineInput(t *testing.T, snap *model.Snapshot, plan *announce.Result, in *engineInput) {
 	t.Helper()
+	var want engineInput
+	want.setNodes(snap.Nodes)
+	churn.WantEqual(t, "the nodes", want.nodes, in.nodes)
+	churn.WantEqual(t, "the IPs of the nodes", want.nodeIPs, in.nodeIPs)
+
 	local := map[netip.Addr]uint16{}
 	for ip := range in.localVIPs.Keys() {
 		local[ip] = in.units.VIPs.Get(ip).HealthPort

@@ -124,9 +124,12 @@ func (c *Cluster) Edit() {
 	c.edits = append(c.edits, fmt.Sprintf("%s %s: %s", k.name, name, what))
 }
 
-// newObject returns the simplest working object of a kind, often with a few fields changed.
+// newObject returns a working object of a kind, often with a few fields changed.
 func (c *Cluster) newObject(k *kind, name string) snapshot.Object {
 	obj := k.simplest(name)
+	if len(k.variants) > 0 && c.OneIn(2) {
+		expandInto(obj, pick(c.Rand, k.variants))
+	}
 	obj.SetUID(types.UID(fmt.Sprint("uid-", len(c.events))))
 	obj.SetGeneration(1)
 	obj.SetCreationTimestamp(metav1.NewTime(c.Now))

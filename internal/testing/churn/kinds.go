@@ -22,6 +22,8 @@ type recipe struct {
 	objects string
 	// template is the JSON of the simplest working object. $N stands for the last character of its name.
 	template string
+	// variants add to the template what single edits would rarely combine. Half of the new objects get one.
+	variants []string
 	// parts are the structs whose fields are edited, in addition to the labels, annotations and deletion timestamp.
 	parts []string
 	// often are the fields that get most of the edits, for a kind with many fields that Herald does not read.
@@ -39,6 +41,7 @@ func recipes() map[string]recipe {
 		snapshot.KindPool: {
 			weight: 4, objects: "~/p1 ~/p2", parts: spec, initialEdits: 1,
 			template: `{"spec": {"addresses": ["10.9.$N.0/29", "2001:db8:$N::/126"]}}`,
+			variants: []string{`{"spec": {"allowEgress": true}}`},
 		},
 		snapshot.KindL2Advertisement:  {weight: 5, objects: "~/a1 ~/a2", parts: spec, initialEdits: 3, template: `{}`},
 		snapshot.KindBGPAdvertisement: {weight: 5, objects: "~/a1 ~/a2", parts: spec, initialEdits: 3, template: `{}`},
@@ -62,6 +65,7 @@ func recipes() map[string]recipe {
 			template: `{"spec": {
 				"type": "LoadBalancer", "clusterIP": "10.0.0.1", "clusterIPs": ["10.0.0.1"],
 				"ports": [{"protocol": "TCP", "port": 8$N}], "selector": {"app": "web"}}}`,
+			variants: serviceVariants(),
 		},
 		"EndpointSlice": {
 			weight: 8, objects: services + " shop/extra1 default/kubernetes", initialEdits: 2,
@@ -70,6 +74,10 @@ func recipes() map[string]recipe {
 				"metadata": {"labels": {"kubernetes.io/service-name": "s$N"}}, "addressType": "IPv4",
 				"ports": [{"port": 8080}], "endpoints": [
 					{"addresses": ["10.1.0.1"], "nodeName": "n1"}, {"addresses": ["10.1.0.2"], "nodeName": "n$N"}]}`,
+			variants: []string{
+				`{"endpoints": [{"addresses": ["10.9.1.0", "10.9.1.1"]}]}`,
+				`{"endpoints": [{"conditions": {"ready": false, "terminating": true}}, {}]}`,
+			},
 		},
 		"Node": {
 			weight: 7, objects: nodes, parts: both, initialEdits: 3,
@@ -86,7 +94,7 @@ func recipes() map[string]recipe {
 			weight: 1, objects: "blog/q1", parts: both, initialEdits: 1, template: `{}`, often: []string{"Spec.Hard"},
 		},
 		"Pod": {
-			weight: 3, objects: "~/speaker-n1 ~/speaker-n2 shop/web-1 shop/web-2", parts: both, initialEdits: 2,
+			weight: 4, objects: "~/speaker-n1 ~/speaker-n2 shop/web-1 blog/web-1", parts: both, initialEdits: 2,
 			often: []string{
 				"Labels", "Spec.NodeName", "Spec.NodeSelector", "Spec.Containers", "Spec.HostNetwork", "Status.Phase",
 				"Status.PodIP", "Status.PodIPs", "Status.PodIPs", "Status.ContainerStatuses",
@@ -118,6 +126,22 @@ func recipes() map[string]recipe {
 				"status": {"node": "n$N", "peer": "r1", "state": "Established"}}`,
 		},
 		"ServiceBGPStatus": {weight: 1, objects: "~/a1", parts: status, template: `{}`},
+	}
+}
+
+func serviceVariants() []string {
+	variant := func(annotations, spec string) string {
+		return `{"metadata": {"annotations": {` + annotations + `}}, "spec": {` + spec + `}}`
+	}
+	const (
+		local  = `"externalTrafficPolicy": "Local", "healthCheckNodePort": 3000$N`
+		shared = `"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.9.1.1"`
+	)
+	return []string{
+		variant(shared, ""),
+		variant(shared+`, "heraldlb.io/allow-different-pods": "true"`, local),
+		variant(`"heraldlb.io/egress": "true"`, local),
+		variant("", `"ipFamilyPolicy": "PreferDualStack", "clusterIPs": ["10.0.0.1", "fd00::1"]`),
 	}
 }
 
@@ -168,10 +192,16 @@ func allKinds() (kinds []*kind) {
 // simplest returns the object of the template.
 func (k *kind) simplest(name string) snapshot.Object {
 	obj := k.empty()
-	utilruntime.Must(json.Unmarshal([]byte(strings.ReplaceAll(k.template, "$N", name[len(name)-1:])), obj))
 	obj.SetNamespace(parseName(name).Namespace)
 	obj.SetName(parseName(name).Name)
+	expandInto(obj, k.template)
 	return obj
+}
+
+// expandInto sets the fields of an object that a template has.
+func expandInto(obj snapshot.Object, template string) {
+	name := obj.GetName()
+	utilruntime.Must(json.Unmarshal([]byte(strings.ReplaceAll(template, "$N", name[len(name)-1:])), obj))
 }
 
 // parseName parses a name in recipe.objects.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -27,12 +28,16 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
+// lookupTime is the response time for a CustomResourceDefinition. A cache has to keep a deleted object meanwhile.
+const lookupTime = time.Second
+
 // Config returns the configuration of a client that can list and watch the cluster's objects.
 func (c *Cluster) Config() *rest.Config { return &rest.Config{Host: "http://api", Transport: c} }
 
 // RoundTrip implements http.RoundTripper.
 func (c *Cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.Contains(r.URL.Path, "/customresourcedefinitions/") { // they are all long established
+		time.Sleep(lookupTime)
 		typeMeta := metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata"}
 		return respond(http.StatusOK, metav1.PartialObjectMetadata{TypeMeta: typeMeta}), nil
 	}

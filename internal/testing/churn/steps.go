@@ -16,7 +16,7 @@ import (
 
 const (
 	// settleTime is longer than a daemon delays a reconcile, and than a speaker remembers a deleted pool.
-	settleTime = 12 * time.Second
+	settleTime = 13 * time.Second
 	// relistTime is longer than the backoff after an expired watch.
 	relistTime = time.Minute
 )
