@@ -35,19 +35,18 @@ type fakeCache struct {
 
 func (*fakeCache) Scheme() *runtime.Scheme { return kube.NewScheme() }
 
-// List copies the first field of the snapshot that has objects of the list's type.
+// List copies the objects of the list's kind.
 func (c *fakeCache) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 	if c.listError != nil && c.listError(list) != nil {
 		return c.listError(list)
 	}
 	items := reflect.ValueOf(list).Elem().FieldByName("Items")
-	wanted := reflect.SliceOf(reflect.PointerTo(items.Type().Elem()))
-	for _, field := range reflect.ValueOf(*c.objs).Fields() {
-		if field.Type() != wanted {
+	for _, field := range c.objs.Lists() {
+		if field.Kind != items.Type().Elem().Name() {
 			continue
 		}
-		for _, obj := range field.Seq2() {
-			items.Set(reflect.Append(items, obj.Elem()))
+		for _, obj := range field.Items() {
+			items.Set(reflect.Append(items, reflect.ValueOf(obj).Elem()))
 		}
 		return nil
 	}
