@@ -85,7 +85,7 @@ func startPlanner(t *testing.T, c *churn.Cluster) *planReconciler {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.planner.SetupWithManager(t.Context(), mgr); err != nil {
+	if err := s.planner.SetupWithManager(mgr); err != nil {
 		t.Fatal(err)
 	}
 	churn.Start(t, mgr)
