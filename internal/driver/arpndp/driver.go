@@ -297,8 +297,8 @@ func (d *Driver) send(p *l2.Packet) {
 	shouldSend := d.machine.ShouldSend(p)
 	sock := d.socketFor(p)
 	d.mu.Unlock()
-	if shouldSend {
-		sock.send(p.Interface, frameOf(p))
+	if frame := frameOf(p); shouldSend && d.leased(time.Now()) { // the process may have been paused since Tick
+		sock.send(p.Interface, frame)
 	}
 }
 
@@ -325,7 +325,7 @@ func (d *Driver) answer(index int, frame []byte) []byte {
 		return nil
 	}
 	replyFrame := frameOf(&reply)
-	// The lease is checked last, because the process may be paused at any point, such as while it waits for mu.
+	// The process may have been paused since step has checked the lease.
 	if !d.leased(time.Now()) {
 		return nil
 	}
@@ -345,7 +345,7 @@ func (d *Driver) step(p l2.Packet) (reply l2.Packet, ok bool) {
 	}
 	reply, ok = d.machine.Step(now, p)
 	d.notify()
-	return reply, ok
+	return reply, ok && d.leased(time.Now()) // under mu, so that the lease is not one for a later set of VIPs
 }
 
 // notify signals Changed if the state machine has a new revision, and wakes up Run if work is due before its timer
