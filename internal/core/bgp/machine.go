@@ -21,9 +21,9 @@ const (
 	minHold = 3 * time.Second
 	// minKeepalive is the shortest time between two KEEPALIVEs (RFC 4271, section 4.4).
 	minKeepalive = time.Second
-	// preferredHoldKeepalive is the keepalive interval with Timers.PreferredHold. TCP retransmits a lost KEEPALIVE
-	// after about 3.4 and 6.6 seconds. With a hold time of 9 seconds and the usual third of that, the second attempt
-	// would be too late, so a network outage of 4 seconds could end the session.
+	// preferredHoldKeepalive is the keepalive interval with Timers.PreferredHold. Before Linux 6.15, TCP retransmits
+	// a lost KEEPALIVE after about 3.4 and 6.6 seconds. With a hold time of 9 seconds and the usual third of that, the
+	// second attempt would be too late, so a network outage of 4 seconds could end the session.
 	preferredHoldKeepalive = 1500 * time.Millisecond
 )
 

@@ -22,19 +22,20 @@ const (
 	// These are the lowest and the default value of TCP_RTO_MAX_MS.
 	minRetransmitLimit = time.Second
 	maxRetransmitLimit = 2 * time.Minute
+	// shortAckTimeout is less than the 14 seconds after which TCP gives up if it does not back off.
+	shortAckTimeout = 10 * time.Second
 )
 
 // setAckTimeout passes bgp.Machine.AckTimeout to watchAcks.
 //
-// With a timeout, it also keeps TCP from backing off. After an outage of just over 3 seconds, the next retransmission
-// would otherwise come too late for BIRD, which shortens its hold timer by up to a quarter. Other sessions keep the
-// backoff, because TCP gives up after 15 retransmissions.
+// With a short timeout, it also keeps TCP from backing off. After an outage of just over 3 seconds, the next
+// retransmission would otherwise come too late for BIRD, which shortens its hold timer by up to a quarter.
 func (p *peering) setAckTimeout(timeout time.Duration) {
 	if p.ackTimeout.Swap(int64(timeout)) == int64(timeout) {
 		return
 	}
 	limit := maxRetransmitLimit
-	if timeout > 0 {
+	if timeout > 0 && timeout <= shortAckTimeout {
 		limit = minRetransmitLimit
 	}
 	_ = p.conn.control(func(fd int) error { // the option exists since Linux 6.15
