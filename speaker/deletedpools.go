@@ -5,53 +5,44 @@
 package speaker
 
 import (
-	"maps"
 	"slices"
-	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// deletedPoolTime is how long a deleted pool stays selected. The controller normally revokes its IPs well before then.
-const deletedPoolTime = 10 * time.Second
-
-// deletedPools remembers pools for a moment after their deletion. Their Services keep their IPs for the controller's
-// grace period, and an advertisement with ipAddressPoolSelectors needs the pool's labels to keep announcing them. The
-// zero value is ready to use.
+// deletedPools remembers each deleted pool until the controller has revoked its IPs. Until then, an advertisement with
+// ipAddressPoolSelectors needs the pool's labels to keep announcing them. The zero value is ready to use.
 type deletedPools struct {
-	existing []*v1beta1.IPAddressPool
-	until    map[*v1beta1.IPAddressPool]time.Time
+	existing, deleted []*v1beta1.IPAddressPool
 }
 
-// update takes the current pools, and returns those that were just deleted, sorted by name.
-func (d *deletedPools) update(pools []*v1beta1.IPAddressPool, now time.Time) []*v1beta1.IPAddressPool {
-	if len(d.until) == 0 && slices.Equal(pools, d.existing) {
+// update takes the current pools and Services, and returns the deleted pools that are still in use.
+func (d *deletedPools) update(
+	pools []*v1beta1.IPAddressPool, services snapshot.Table[*corev1.Service],
+) []*v1beta1.IPAddressPool {
+	if len(d.deleted) == 0 && slices.Equal(pools, d.existing) {
 		return nil
 	}
-	if d.until == nil {
-		d.until = map[*v1beta1.IPAddressPool]time.Time{}
-	}
-	for _, pool := range d.existing {
-		d.until[pool] = now.Add(deletedPoolTime)
-	}
-	d.existing = pools
 	exists := make(map[string]bool, len(pools))
 	for _, pool := range pools {
 		exists[pool.Name] = true
 	}
-	maps.DeleteFunc(d.until, func(pool *v1beta1.IPAddressPool, until time.Time) bool {
-		return exists[pool.Name] || !now.Before(until)
+	d.deleted = slices.DeleteFunc(slices.Concat(d.deleted, d.existing), func(pool *v1beta1.IPAddressPool) bool {
+		return exists[pool.Name] || !isInUse(pool, services)
 	})
-	byName := func(a, b *v1beta1.IPAddressPool) int { return snapshot.CompareNames(a, b) }
-	return slices.SortedFunc(maps.Keys(d.until), byName)
+	d.existing = pools
+	return d.deleted
 }
 
-// nextExpiry returns when update next forgets a pool, or the zero time.
-func (d *deletedPools) nextExpiry() (next time.Time) {
-	for _, until := range d.until { // in any order
-		next = pace.Earlier(next, until)
+// isInUse reports whether a Service has an IP from a pool.
+func isInUse(pool *v1beta1.IPAddressPool, services snapshot.Table[*corev1.Service]) bool {
+	for svc := range services.Values() {
+		if slices.Contains(snapshot.AllocatedPools(svc), pool.Name) {
+			return true
+		}
 	}
-	return next
+	return false
 }

@@ -5,15 +5,20 @@
 package speaker
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// An advertisement that selects a pool by its labels keeps announcing during the grace period of a deletion. It does
-// not if the pool loses the label.
+// An advertisement that selects a pool by its labels keeps announcing for as long as a Service has an IP from the
+// deleted pool. It does not if the pool loses the label.
 func TestDeletedPoolStaysSelected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -43,12 +48,27 @@ func TestDeletedPoolStaysSelected(t *testing.T) {
 		w.api.mu.Lock()
 		w.api.drop("ipaddresspools/" + worldNamespace + "/pool")
 		w.api.mu.Unlock()
-		expect(deletedPoolTime/2, 1, "during the grace period")
-		expect(deletedPoolTime, 0, "long after the deletion")
+		expect(time.Hour, 1, "while the controller leaves the IP alone")
 
 		putPool(public)
 		expect(time.Minute, 1, "when the pool is back")
 		putPool(nil)
-		expect(deletedPoolTime/2, 0, "without the label")
+		expect(5*time.Second, 0, "without the label")
 	})
+}
+
+func TestDeletedPoolIsForgotten(t *testing.T) {
+	t.Parallel()
+	used, unused := &v1beta1.IPAddressPool{Name: "used"}, &v1beta1.IPAddressPool{Name: "unused"}
+	svc := &corev1.Service{Name: "web", Annotations: map[string]string{api.AnnotationAllocatedFromPool: used.Name}}
+	var none snapshot.Table[*corev1.Service]
+	services := none.With(snapshot.NameOf(svc), svc)
+	var d deletedPools
+	d.update([]*v1beta1.IPAddressPool{unused, used}, services)
+	if got := d.update(nil, services); !slices.Equal(got, []*v1beta1.IPAddressPool{used}) {
+		t.Errorf("after the deletion: %v, want the pool in use", got)
+	}
+	if got := d.update(nil, none); len(got) > 0 {
+		t.Errorf("after the revocation: %v, want none", got)
+	}
 }

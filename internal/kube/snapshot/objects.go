@@ -46,7 +46,7 @@ type Objects struct {
 	BFDProfiles       []*v1beta1.BFDProfile       `json:"bfdProfiles,omitempty"`
 	Communities       []*v1beta1.Community        `json:"communities,omitempty"`
 
-	// DeletedPools are those that a speaker has just seen go. Advertisements still select them by their labels.
+	// DeletedPools are those whose IPs a speaker still sees in use. Advertisements select them by their labels.
 	DeletedPools []*v1beta1.IPAddressPool `json:"-"`
 
 	Reservations []*v1alpha1.IPReservation `json:"ipReservations,omitempty"` // of all namespaces
