@@ -114,12 +114,11 @@ func stopController(f Found) Step {
 	}
 	s.do = append(s.do, scale(f.Controller.ref, 0))
 	s.rehearse = s.do
-	s.do = append([]action{forgetEarlierHerald(f.LBClass)}, s.do...)
 	return s
 }
 
 func replaceDefinitions(f Found, r release, hasBackup bool) Step {
-	return Step{
+	s := Step{
 		Title: "Replace the CRDs. Pools, peers and advertisements stay as they are",
 		// An earlier run may have stopped between two CRDs. Once Herald is installed, all are replaced.
 		done:      f.HasHeraldCRDs && f.Herald.exists(),
@@ -127,6 +126,10 @@ func replaceDefinitions(f Found, r release, hasBackup bool) Step {
 		do:        []action{installCRDs(r), installGuard(f)},
 		undo:      append(removeGuard(), restoreCRDs(f, r.options.Saved)),
 	}
+	if !f.Herald.exists() {
+		s.do = append(s.do, forgetEarlierHerald(f.LBClass))
+	}
+	return s
 }
 
 // startController is the whole takeover if there are no speakers.
