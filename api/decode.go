@@ -55,7 +55,7 @@ func (e *DecodeErrors) Descriptions() []string {
 // Decode implements UnmarshalJSON for the custom resources. T is the kind without that method, and embeds DecodeErrors.
 //
 // The API server accepts some values that Go does not, such as the time 2026-12-25t10:00:00z. One such object would
-// keep an informer from reading all others of its kind. So the object loses its spec or its status instead, and its
+// keep a reflector from reading all others of its kind. So the object loses its spec or its status instead, and its
 // DecodeErrors say why. It is not left out, because a missing pool would take IPs away.
 func Decode[T any](data []byte, into *T) error {
 	err := utiljson.Unmarshal(data, into)

@@ -48,7 +48,7 @@ func (a *apiServers) follow(ctx context.Context, reader client.Reader) error {
 		pause := ResyncPeriod
 		addresses, err := listAPIServers(ctx, reader)
 		if err != nil {
-			pause = PollInterval // the informers report what is wrong with the API server
+			pause = PollInterval // the reflectors report what is wrong with the API server
 		} else if len(addresses) > 0 {
 			a.addresses.Store(&addresses)
 		}

@@ -86,7 +86,7 @@ func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot
 	var objs snapshot.Objects
 	err := forEachKind(kinds, func(kind client.Object) error {
 		list := NewList(kind, c.Scheme())
-		if err := c.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+		if err := c.List(ctx, list); err != nil {
 			return err
 		}
 		Put(&objs, list)

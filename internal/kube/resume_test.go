@@ -22,7 +22,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// troubledServer is an API server behind in-memory connections. The informer has seen version 7.
+// troubledServer is an API server behind in-memory connections. The reflector has seen version 7.
 type troubledServer struct {
 	version string
 	// unreachable is how long a connection takes, and refusing whether it then fails.
@@ -99,7 +99,7 @@ func (s *troubledServer) start(t *testing.T, onDial func()) *cache.ListWatch {
 	return cache.NewListWatchFromClient(client.RESTClient(), "services", "", fields.Everything())
 }
 
-// TestResume checks that only an outage makes an informer list again. TestRestoredEtcd shows why it must.
+// TestResume checks that only an outage makes a reflector list again. TestRestoredEtcd shows why it must.
 func TestResume(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

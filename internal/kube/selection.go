@@ -32,7 +32,7 @@ func IsGossipPort(p corev1.ContainerPort) bool {
 const namespaceField = "metadata.namespace"
 
 // Selection specifies, for each kind, which objects a cache holds and which fields it keeps (see transform.go). It is
-// the type of cache.Options.ByObject.
+// the type of cache.Options.ByObject, of which the Cache uses only Label, Field and Transform.
 type Selection = map[client.Object]cache.ByObject
 
 // ControllerSelection is what the controller caches. namespace is Herald's own.
@@ -141,8 +141,7 @@ func withConfiguration(own cache.ByObject, s Selection) Selection {
 }
 
 // in selects the objects in one namespace, or in all namespaces if it is empty. The cache turns this selector into
-// namespaced requests, so a Role is sufficient. ByObject.Namespaces has the same effect, but makes an extra copy of
-// every list.
+// namespaced requests, so a Role is sufficient.
 func in(namespace string) fields.Selector {
 	if namespace == metav1.NamespaceAll {
 		return nil

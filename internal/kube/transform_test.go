@@ -155,7 +155,7 @@ func TestStripOtherKinds(t *testing.T) {
 		t.Errorf("EndpointSlice (-want +got):\n%s", diff)
 	}
 	stripEndpointSlice(withPods, true)
-	stripEndpointSlice(withPods, true) // informers do so with all that a list has
+	stripEndpointSlice(withPods, true) // the cache does so with all that a list has
 	wantSlice.Endpoints[0].TargetRef = &corev1.ObjectReference{Kind: "Pod", Name: "pod", UID: "1"}
 	if diff := cmp.Diff(wantSlice, withPods); diff != "" {
 		t.Errorf("EndpointSlice of the controller (-want +got):\n%s", diff)
@@ -245,7 +245,7 @@ func TestStripQuota(t *testing.T) {
 	}
 }
 
-// Informers strip the objects of a list twice. The owner is all that speakers know when they start together.
+// The cache strips the objects of a list twice. The owner is all that speakers know when they start together.
 func TestStripKeepsOwner(t *testing.T) {
 	t.Parallel()
 	svc := &corev1.Service{}
@@ -286,7 +286,7 @@ func TestSpeakerKeepsPortsOfTerminatingEndpoints(t *testing.T) {
 			Endpoints: []discoveryv1.Endpoint{{Conditions: discoveryv1.EndpointConditions{Terminating: &terminating}}},
 		}
 		stripSpeakerEndpointSlice(slice)
-		stripSpeakerEndpointSlice(slice) // informers do so with all that a list has
+		stripSpeakerEndpointSlice(slice) // the cache does so with all that a list has
 		if diff := cmp.Diff(want, slice.Ports); diff != "" {
 			t.Errorf("terminating is %t (-want +got):\n%s", terminating, diff)
 		}
