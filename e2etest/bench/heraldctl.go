@@ -66,9 +66,6 @@ func (c *cluster) measureCommands(ctx context.Context, mode report.Mode, size re
 		}
 		for _, source := range command.Sources() {
 			args := append(strings.Fields(arguments.Replace(command.Line)), flags[source]...)
-			if command.Line == "bgp routes" {
-				args = append(args, "-o", "wide") // the default table ends with an error after 100,000 rows
-			}
 			usage, err := c.runHeraldctl(ctx, maxLines, args...)
 			if err != nil {
 				return err

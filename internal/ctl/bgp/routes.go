@@ -175,33 +175,8 @@ func formatCommunities(a corebgp.Attributes) []string {
 	return out
 }
 
-// maxTableRoutes limits the table without -o wide. A large cluster has 20 million routes, which take most of a minute
-// to print.
-const maxTableRoutes = 100_000
-
-// PrintRoutes writes routes in the given format. It returns an error if it has cut off the table, so that a script does
-// not take that for complete.
+// PrintRoutes writes routes in the given format.
 func PrintRoutes(w io.Writer, routes iter.Seq[Route], format render.Format) error {
-	if format.Encode != nil || format.Wide {
-		return printAllRoutes(w, routes, format)
-	}
-	count := 0
-	first := func(yield func(Route) bool) {
-		for r := range routes {
-			count++
-			if count > maxTableRoutes || !yield(r) {
-				return
-			}
-		}
-	}
-	if err := printAllRoutes(w, first, format); err != nil || count <= maxTableRoutes {
-		return err
-	}
-	return fmt.Errorf("the table has only the first %d routes: "+
-		"name a Service, --node or --peer, or list all with -o wide or -o json", maxTableRoutes)
-}
-
-func printAllRoutes(w io.Writer, routes iter.Seq[Route], format render.Format) error {
 	return render.Table[Route]{
 		Titles:     []string{"PREFIX", "NODE", "PEER", "SESSION", "LOCAL PREF", "COMMUNITIES", "SERVICES"},
 		WideTitles: []string{"PREPEND", "MED"},

@@ -64,9 +64,7 @@ func sessionsCommand(s *source) *cobra.Command {
 }
 
 const routesLong = `Lists advertised routes with their attributes and Services.
-If SESSION is down, the route is not being advertised.
-
-Without -o, it stops with an error after 100,000 routes.`
+If SESSION is down, the route is not being advertised.`
 
 func routesCommand(s *source) *cobra.Command {
 	var f bgp.Filter
