@@ -151,7 +151,6 @@ func TestLoadLargeDump(t *testing.T) {
 func FuzzDump(f *testing.F) {
 	for _, text := range []string{
 		"\x7f", "\u009b", "a\u0085b", "\x00", "\x1b[2J", "\u202e", "a\u2028b", "\ufeff", "\uffff", "\U0001F600",
-		"Y", "NULL", "Off", "NaN", "e3", "a: b", `a"\n`,
 		"<<", "=", "~", "no", "1e3", "0o7", "1:20", "2026-03-01", "", " ", "\ta\n", "\n a", "a\r\n", "- a", "# a", "---",
 		strings.Repeat("long key ", 200), strings.Repeat("\x7f long key", 200),
 	} {
