@@ -31,6 +31,24 @@ func describeWrites(writes []status.Write) (lines []string) {
 	return lines
 }
 
+// A missing pool stops being frozen when its grace period ends, although no object changes.
+func TestPlannerFollowsFrozenPools(t *testing.T) {
+	t.Parallel()
+	web := service("web", "gone")
+	web.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1"
+	objs := snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main")}, Services: []*corev1.Service{web}}
+	in := inputOf(objs, "gone")
+	planner := NewPlanner(snapshot.Options{Namespace: ns}).planner
+	changesIPs := func(w status.Write) bool { return w.ChangesIPs }
+	if slices.ContainsFunc(planner.plan(in).writes, changesIPs) {
+		t.Error("the Service loses its IP while the pool is frozen")
+	}
+	in.frozenPools = nil
+	if !slices.ContainsFunc(planner.plan(in).writes, changesIPs) {
+		t.Error("the Service keeps its IP after the grace period")
+	}
+}
+
 // If the bookkeeping has lost a Service, a request for /debug/plan shows it, and the next reconcile makes up for it.
 func TestFullPlanCorrectsThePlanner(t *testing.T) {
 	t.Parallel()
