@@ -12,13 +12,13 @@ import (
 // There are few names and IPs, so that objects often refer to each other, or conflict.
 const (
 	nodes      = "n1 n2 n3"
-	pools      = "p1 p1 p2 p2 missing"
+	pools      = "p1 p2 p1 p2 missing"
 	peers      = "r1 r2"
 	namespaces = "shop blog"
 	services   = "shop/s1 shop/s2 shop/s3 shop/s4 blog/s1 blog/s2"
-	interfaces = "eth0 eth0 eth1"
+	interfaces = "eth0 eth1 eth0"
 	labels     = "zone=a zone=b tier=a tier=b"
-	vips       = "10.9.1.0 10.9.1.1 10.9.1.1 10.9.1.2 10.9.1.3 10.9.2.1 2001:db8:1::1"
+	vips       = "10.9.1.1 10.9.1.0 10.9.1.1 10.9.1.2 10.9.1.3 10.9.2.1 2001:db8:1::1"
 	podIPs     = "10.1.0.1 10.1.0.2 10.1.0.3"
 	subnets    = "10.9.1.0/24 198.51.100.0/24 2001:db8:1::/64"
 	nodeKeys   = "router asn heraldlb.io/router"
@@ -28,7 +28,8 @@ const (
 const often = "often"
 
 // words returns the values of fields, separated by spaces. A key is the name of a field, optionally qualified with its
-// struct type. The words for a map are entries, KEY=VALUE, with _ for a space in the value.
+// struct type. The words for a map are entries, KEY=VALUE, with _ for a space in the value. A word
+// that is listed twice is twice as likely.
 func words() map[string]string {
 	all := map[string]string{
 		"Labels":     labels,
@@ -41,8 +42,8 @@ func words() map[string]string {
 		"Addresses":  vips,
 		"Service":    services,
 		"Port":       "80 81 82 83 443",
-		"Protocol":   "TCP TCP UDP",
-		"Status":     "True True False Unknown",
+		"Protocol":   "TCP UDP TCP",
+		"Status":     "True False True Unknown",
 	}
 	for _, more := range []map[string]string{coreWords(), configurationWords(), reportWords()} {
 		maps.Copy(all, more)
@@ -53,13 +54,13 @@ func words() map[string]string {
 func coreWords() map[string]string {
 	return map[string]string{
 		"Service.Annotations":      serviceAnnotations(),
-		"ServiceSpec.Type":         "LoadBalancer LoadBalancer ClusterIP",
-		"ClusterIPs":               "10.0.0.1 10.0.0.1 fd00::1 fd00::1 10.9.1.3",
+		"ServiceSpec.Type":         "LoadBalancer ClusterIP LoadBalancer",
+		"ClusterIPs":               "10.0.0.1 fd00::1 10.0.0.1 fd00::1 10.9.1.3",
 		"ExternalIPs":              vips,
 		"LoadBalancerIP":           vips,
 		"LoadBalancerClass":        "other",
 		"LoadBalancerSourceRanges": subnets,
-		"ExternalTrafficPolicy":    "Local Local Cluster",
+		"ExternalTrafficPolicy":    "Local Cluster Local",
 		"IPFamilyPolicy":           "SingleStack PreferDualStack RequireDualStack",
 		"HealthCheckNodePort":      "30001 30002",
 		"LoadBalancerIngress.IP":   vips,
@@ -78,7 +79,7 @@ func coreWords() map[string]string {
 		"Node.Annotations":    api.AnnotationDrain + "=true heraldlb.io/router=198.51.100.8 example.com/note=a",
 		"NodeAddress.Type":    "InternalIP ExternalIP",
 		"NodeAddress.Address": "10.9.1.1 10.9.1.2 10.9.2.1 198.51.100.20",
-		"NodeCondition.Type":  "Ready Ready NetworkUnavailable DiskPressure DrainInProgress Drained",
+		"NodeCondition.Type":  "Ready NetworkUnavailable Ready DiskPressure DrainInProgress Drained",
 		"PodCIDRs":            "10.1.0.0/24 10.9.2.0/30",
 		"Taint.Key":           "ToBeDeletedByClusterAutoscaler node.kubernetes.io/out-of-service example.com/gpu",
 
@@ -95,10 +96,10 @@ func coreWords() map[string]string {
 
 func serviceAnnotations() string {
 	return strings.Join([]string{
-		entries(api.AnnotationLoadBalancerIPs+"=", "10.9.1.1 10.9.1.1 10.9.1.1,2001:db8:1::1 10.9.1.1,10.9.1.2 typo"),
+		entries(api.AnnotationLoadBalancerIPs+"=", "10.9.1.1 10.9.1.1,2001:db8:1::1 10.9.1.1,10.9.1.2 typo"),
 		entries(api.AnnotationAddressPool+"=", pools),
-		entries(api.AnnotationAllowSharedIP+"=", "key key key other"),
-		entries(api.AnnotationEgress+"=", "true true"),
+		entries(api.AnnotationAllowSharedIP+"=", "key other key"),
+		api.AnnotationEgress + "=true",
 		api.AnnotationAllocatedFromPool + "=p1",
 		api.AnnotationAllowSharedIPLegacy + "=key",
 		api.AnnotationCiliumSharingKey + "=key",
@@ -118,7 +119,7 @@ func configurationWords() map[string]string {
 		"MatchLabels":                     labels,
 		"LabelSelectorRequirement.Key":    "zone tier",
 		"LabelSelectorRequirement.Values": "a b",
-		"Operator":                        "In In NotIn NotIn Exists",
+		"Operator":                        "In NotIn In NotIn Exists",
 
 		"IPAddressPoolSpec.Addresses": "10.9.1.0/30 10.9.1.0/29 10.9.2.0/30 10.9.2.1/32 2001:db8:1::/126 typo",
 		"Namespaces":                  namespaces,
@@ -181,7 +182,7 @@ func reportWords() map[string]string {
 		"ServiceNamespace":   namespaces,
 
 		"Peer":           peers,
-		"State":          "Established Established Active",
+		"State":          "Established Active Established",
 		"UnsentFamilies": "IPv4 IPv6",
 		"Waiting":        services,
 	}
