@@ -135,7 +135,8 @@ func (a *announcementCheck) run(t *testing.T, c *churn.Cluster) []status.Write {
 		svc := &snap.Services[i]
 		followed := a.daemon.inputs.service(svc.Key)
 		churn.WantEqual(t, "the outcomes of "+svc.Key.String(),
-			outcomesOf(outcomes, svc, snap.Nodes, live), outcomesOf(followed.outcomes, followed.Service, snap.Nodes, live))
+			outcomesOf(outcomes, svc, snap.Nodes, live),
+			outcomesOf(followed.outcomes, followed.Service, snap.Nodes, live))
 	}
 	return decided.writes
 }

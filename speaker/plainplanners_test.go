@@ -33,17 +33,22 @@ func TestDaemonEqualsPlainPlanners(t *testing.T) {
 		opts := r.opts.Options
 		opts.FollowController = true
 		for range 100 {
+			outdated := c.OneIn(20)
+			if r.outdated.Swap(outdated) != outdated {
+				r.notify.plan.Notify()
+			}
 			if c.OneIn(2) {
 				allocate(c, r.opts.Options)
 			}
 			c.Step()
 			objs := c.Objects()
-			objs.ConfigurationStates = nil // a speaker does not read those of other nodes; see FollowController
+			objs.ConfigurationStates = nil        // a speaker does not read those of other nodes
+			objs.DeletedPools = r.deleted.deleted // they depend on the past, and have tests of their own
 			snap, _ := snapshot.Build(objs, opts)
 			plan := announce.Plan(&snap, churn.Node)
 
 			p := r.planned.Load()
-			wantSameInput(t, &r.opts, objs, p.input)
+			wantSameInput(t, &r.opts, objs, outdated, p.input)
 			churn.WantEqual(t, "the configuration", neededConfig(snap), neededConfig(*p.units.Config))
 			wantSameServices(t, &snap, p.services)
 			wantSamePlan(t, &snap, &plan, p.units)
@@ -101,11 +106,12 @@ func allocate(c *churn.Cluster, opts snapshot.Options) {
 }
 
 // wantSameInput compares the rest of the input with what a new follower makes of the complete objects.
-func wantSameInput(t *testing.T, opts *Options, objs snapshot.Objects, got planInput) {
+func wantSameInput(t *testing.T, opts *Options, objs snapshot.Objects, outdated bool, got planInput) {
 	t.Helper()
 	f := inputFollower{opts: opts}
 	f.update(snapshot.Tables{}.AddTo(objs), snapshot.Tables{})
 	want := f.input
+	want.Outdated = outdated
 	for _, in := range []*planInput{&want, &got} {
 		in.Snapshot = nil
 		in.Services = model.Services{}

@@ -116,7 +116,8 @@ func recipes() map[string]recipe {
 			template: `{
 				"metadata": {"labels": {"metallb.io/node": "n$N"}},
 				"status": {
-					"node": "n$N", "serviceNamespace": "shop", "serviceName": "s$N", "interfaces": [{"name": "eth0"}]}}`,
+					"node": "n$N", "serviceNamespace": "shop", "serviceName": "s$N",
+					"interfaces": [{"name": "eth0"}]}}`,
 		},
 		"BGPSession": {
 			weight: 4, objects: "~/a1 ~/a2 ~/a3", parts: status, initialEdits: 1,

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// settleTime is longer than a daemon delays a reconcile, and than a speaker remembers a deleted pool.
-	settleTime = 13 * time.Second
+	// settleTime is longer than a daemon delays a reconcile, and than the lookupTime.
+	settleTime = 10 * time.Second
 	// relistTime is longer than the backoff after an expired watch.
-	relistTime = time.Minute
+	relistTime = 2 * time.Minute
 )
 
 // Run calls test with a number of new clusters, each in a parallel subtest and a synctest bubble of its own. With
