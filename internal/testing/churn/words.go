@@ -64,7 +64,7 @@ func coreWords() map[string]string {
 		"IPFamilyPolicy":           "SingleStack PreferDualStack RequireDualStack",
 		"HealthCheckNodePort":      "30001 30002",
 		"LoadBalancerIngress.IP":   vips,
-		"Condition.Type":           "example.com/Ready " + entries(api.ConditionPrefixL2, nodes),
+		"Condition.Type":           "example.com/Ready " + api.ConditionPrefixL2 + "n2", // a Service has only one owner
 
 		"EndpointSlice.Labels": entries("kubernetes.io/service-name=", "s1 s2 s3") + " zone=a",
 		"AddressType":          "IPv4 IPv6 FQDN",
