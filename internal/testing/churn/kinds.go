@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -146,13 +148,21 @@ func serviceVariants() []string {
 	}
 }
 
-// admitService removes what only a Service of type LoadBalancer may have, and keeps both forms of the ClusterIP equal.
+// admitService removes what only a Service of type LoadBalancer may have, and conditions whose type is already listed.
+// It also keeps both forms of the ClusterIP equal.
 func admitService(obj snapshot.Object) {
 	svc := obj.(*corev1.Service)
 	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		svc.Spec.LoadBalancerClass = nil
 		svc.Status.LoadBalancer.Ingress = nil
 	}
+	var conditions []metav1.Condition
+	for _, c := range svc.Status.Conditions {
+		if meta.FindStatusCondition(conditions, c.Type) == nil {
+			conditions = append(conditions, c)
+		}
+	}
+	svc.Status.Conditions = conditions
 	svc.Spec.ClusterIP = corev1.ClusterIPNone
 	if len(svc.Spec.ClusterIPs) > 0 {
 		svc.Spec.ClusterIP = svc.Spec.ClusterIPs[0]
