@@ -101,6 +101,10 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	if p == nil || !p.input.Saved.IsZero() {
 		return ctrl.Result{}, nil // a saved plan may be outdated; the first plan from the cluster triggers a report
 	}
+	// Until the drivers have applied the first plan, a report would delete the objects of the previous speaker.
+	if wait := time.Until(p.firstAt.Add(announce.ReportDelay)); wait > 0 {
+		return ctrl.Result{RequeueAfter: wait}, nil
+	}
 	objs, tables, err := r.cache.Read(ctx, append(reportKinds(), &corev1.Pod{}))
 	if err != nil {
 		return kube.Result(0, err)
