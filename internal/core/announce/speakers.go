@@ -199,17 +199,14 @@ func (r *Reports) Unconfirmed(inDoubt func(model.NodeName) bool) map[model.NodeN
 			doubtful[node] = true
 		}
 	}
-	witnesses := len(r.Speakers) - len(doubtful)
-	for node := range r.silent() { // iteration order does not affect the result
-		if !doubtful[node] {
-			witnesses--
-		}
-	}
+	unconfirmed := r.silent()
+	maps.Copy(unconfirmed, doubtful)
+	witnesses := len(r.Speakers) - len(unconfirmed)
 	allReportOnAll := len(r.Speakers) <= 1+ReportedPeers
-	if witnesses > len(doubtful) || (allReportOnAll && witnesses > 0) {
+	if len(doubtful) == 0 || witnesses > len(doubtful) || (allReportOnAll && witnesses > 0) {
 		return nil
 	}
-	return doubtful
+	return unconfirmed
 }
 
 // silent returns the speakers that another one lists as unreachable, and that do not report the same about that one.
