@@ -5,6 +5,7 @@ package kube
 import (
 	"context"
 	"fmt"
+	"net/http"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,6 +26,8 @@ const pageSize = 500
 // NewViewClient returns heraldctl's client. It has no cache, but its lists and watches have the selectors and
 // transforms of ViewSelection. The caller chooses their namespace.
 func NewViewClient(cfg *rest.Config) (client.WithWatch, error) {
+	cfg = rest.CopyConfig(cfg)
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return dateReader{next} })
 	direct, err := NewClient(cfg)
 	if err != nil {
 		return nil, err

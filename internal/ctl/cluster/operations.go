@@ -15,6 +15,10 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
+// takeoverTime is how long a standby may need to take an expired Lease. It also covers small differences between the
+// clocks of the nodes.
+const takeoverTime = 5 * time.Second
+
 // readLeader reads from the leader election Lease which controller leads.
 func (r *reader) readLeader() {
 	c := r.state
@@ -24,7 +28,9 @@ func (r *reader) readLeader() {
 	}
 	holder, _, _ := strings.Cut(ptr.Deref(lease.Spec.HolderIdentity, ""), "_") // the Pod's name, then a random suffix
 	leads := func(p *corev1.Pod) bool { return p.Name == holder && !outlivedLease(p, &lease.Spec) }
-	if podsUnknown := len(c.Pods) == 0 && !c.Absent; podsUnknown || slices.ContainsFunc(c.HeraldPods, leads) {
+	podsUnknown := len(c.Pods) == 0 && !c.Absent
+	isAbandoned := r.served.After(expiryOf(&lease.Spec).Add(takeoverTime))
+	if !isAbandoned && (podsUnknown || slices.ContainsFunc(c.HeraldPods, leads)) {
 		c.Leader = holder
 	}
 	c.Leaderless = c.Leader == ""
@@ -33,13 +39,21 @@ func (r *reader) readLeader() {
 // outlivedLease reports whether the Lease had expired when the Pod's conditions last changed, as after a restart. It
 // compares timestamps from the cluster, because the workstation's clock may be wrong.
 func outlivedLease(p *corev1.Pod, lease *coordinationv1.LeaseSpec) bool {
-	if lease.RenewTime == nil || lease.LeaseDurationSeconds == nil {
+	expiry := expiryOf(lease)
+	if expiry.IsZero() {
 		return true
 	}
-	expiry := lease.RenewTime.Add(time.Duration(*lease.LeaseDurationSeconds) * time.Second)
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.LastTransitionTime.After(expiry)
 	})
+}
+
+// expiryOf returns when a Lease ends, or the zero time if it has never been held.
+func expiryOf(lease *coordinationv1.LeaseSpec) time.Time {
+	if lease.RenewTime == nil || lease.LeaseDurationSeconds == nil {
+		return time.Time{}
+	}
+	return lease.RenewTime.Add(time.Duration(*lease.LeaseDurationSeconds) * time.Second)
 }
 
 // readKubeProxy reads kube-proxy's configuration from the ConfigMap that kubeadm writes. Other distributions keep it

@@ -109,6 +109,9 @@ func DeniedError(resources []string) error {
 // reader fills a State. After the first error it sends no more requests. A missing permission does not stop it, so that
 // the user learns about all of them at once.
 type reader struct {
+	// served is the time on the API server's clock at the last getOptional, or zero.
+	served time.Time
+
 	ctx      context.Context // a reader lives for one call of Read
 	from     client.Client
 	state    *State
@@ -392,7 +395,8 @@ func (r *reader) getOptional(kind, namespace, name string, into client.Object, u
 	if r.err != nil {
 		return false
 	}
-	err := r.from.Get(r.ctx, types.NamespacedName{Namespace: namespace, Name: name}, into)
+	ctx := kube.WithServerTime(r.ctx, &r.served)
+	err := r.from.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, into)
 	switch {
 	case apierrors.IsForbidden(err):
 		r.note("You are not allowed to read the %s %s in namespace %s, so heraldctl does not know %s.",

@@ -117,6 +117,9 @@ type request struct {
 
 // response is an answer of the API server that is reused for RefreshInterval.
 type response struct {
+	// served is the time on the API server's clock.
+	served time.Time
+
 	obj client.Object // nil for a list
 	err error
 	at  time.Time
@@ -150,9 +153,10 @@ func (c *watchedClient) Get(ctx context.Context, key client.ObjectKey, obj clien
 		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 		defer cancel()
 		res.obj = obj.DeepCopyObject().(client.Object)
-		res.err = c.Client.Get(ctx, key, res.obj)
+		res.err = c.Client.Get(kube.WithServerTime(ctx, &res.served), key, res.obj)
 		c.remember(req, res)
 	}
+	kube.NoteServerTime(ctx, res.served)
 	reflect.ValueOf(obj).Elem().Set(reflect.ValueOf(res.obj).Elem())
 	return res.err
 }

@@ -225,7 +225,10 @@ func (e *explanation) deadNodeLines() []string {
 	var lines []string
 	for _, node := range slices.Sorted(maps.Keys(hasReadyPod)) {
 		text := "no speaker can reach it; its Pods are not ready, so connections go to other Pods"
-		if hasReadyPod[node] {
+		switch {
+		case !e.view.NodeDown(node):
+			text = "Kubernetes has lost contact with it, so its Pods are not ready: check that the node is up"
+		case hasReadyPod[node]:
 			text = "no speaker can reach it, but its Pods are ready: " +
 				"see kubectl get events --field-selector involvedObject.name=" + string(node)
 		}
@@ -244,8 +247,8 @@ func (e *explanation) deadNodesWithEndpoints() map[model.NodeName]bool {
 		}
 		for _, ep := range slice.Endpoints {
 			node := model.NodeName(ptr.Deref(ep.NodeName, ""))
-			if e.view.NodeDown(node) {
-				ready := ptr.Deref(ep.Conditions.Ready, true)
+			ready := ptr.Deref(ep.Conditions.Ready, true)
+			if e.view.NodeDown(node) || (e.view.KubeletLost[node] && !ready) {
 				out[node] = out[node] || ready
 			}
 		}

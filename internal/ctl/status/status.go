@@ -227,8 +227,8 @@ func (s *Status) checkComponents(v *ctl.View) {
 	case s.Controller.Pods.Good == 0:
 		s.problem(whole(kindController), "", "no controller is ready, so addresses cannot be allocated")
 	case c.Leaderless:
-		s.problem(whole(kindController), "", "no controller is the leader, so addresses cannot be allocated. "+
-			"A new leader is elected 15 seconds after the last one stops")
+		s.problem(whole(kindController), "", "no controller is the leader, so addresses cannot be allocated, "+
+			"and reports may be outdated. If no new one is elected within 15 seconds, check that the nodes are up")
 	}
 	reported := s.checkPods(v)
 	if s.Speaker.Pods.Total == 0 && !s.NoSpeakers {
