@@ -375,6 +375,11 @@ func (c *editedCluster) observe() userView {
 	return o
 }
 
+// losesIP reports whether a Service has lost one of its old IPs during the last sync, if only for a moment.
+func (c *editedCluster) losesIP(key string, old, ips []netip.Addr) bool {
+	return !sets.New(ips...).HasAll(old...) || sets.New(c.lost[key]...).HasAny(old...)
+}
+
 // checkPrediction syncs the repository, and returns the kinds of change that were predicted.
 func (c *editedCluster) checkPrediction(previewer *manifest.Previewer) (predicted []string) {
 	before, wireBefore := c.observe(), c.observeWire()
@@ -394,12 +399,11 @@ func (c *editedCluster) checkPrediction(previewer *manifest.Previewer) (predicte
 	}
 	for key := range sets.KeySet(before.ips).Union(sets.KeySet(after.ips)) {
 		old, ips := before.ips[key], after.ips[key]
-		loses := !sets.New(ips...).HasAll(old...) || sets.New(c.lost[key]...).HasAny(old...)
 		fellSilent := !sets.New(wireBefore.silent(old)...).HasAll(wireAfter.silent(ips)...)
 		disturbed := slices.ContainsFunc(old, func(ip netip.Addr) bool { return wireBefore.disturbs(wireAfter, ip) })
 		refused := after.refusals[key] != "" && after.refusals[key] != before.refusals[key]
 		losesPort := len(old) > 0 && before.ports[key] != after.ports[key]
-		harmed := loses || losesPort || fellSilent || disturbed || (refused && before.refusals[key] == "")
+		harmed := c.losesIP(key, old, ips) || losesPort || fellSilent || disturbed || (refused && before.refusals[key] == "")
 		if harmed || refused || len(ips) != len(old) {
 			want = append(want, fmt.Sprint(key, " ", old, ips, wireAfter.silent(ips), harmed))
 		}

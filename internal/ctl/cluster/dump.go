@@ -27,6 +27,7 @@ func Write(w io.Writer, c *State, format string) error {
 	c = new(*c)
 	c.Services = withoutSharingKeys(c.Services)
 	c.OtherServices = withoutAnnotations(c.OtherServices)
+	c.Installation = c.Installation.forDump()
 	var err error
 	switch format {
 	case "json":

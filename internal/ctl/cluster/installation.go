@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -33,12 +34,19 @@ type Installation struct {
 type InstalledObject struct {
 	ObjectID
 	Labels map[string]string `json:"labels,omitempty"`
-	// Template is set only for a DaemonSet.
-	Template PodTemplate `json:"template,omitempty"`
+
+	// The rest is set only for a DaemonSet.
+
+	// Template is nil in a dump if hasExtraEnv is set, because a weak password could be guessed from its digests.
+	Template    PodTemplate `json:"template,omitempty"`
+	hasExtraEnv bool
+	// NetAdmin and L2RateLimit are the speakers' flags.
+	NetAdmin    bool `json:"netAdmin,omitempty"`
+	L2RateLimit int  `json:"l2RateLimit,omitempty"`
 }
 
 // SpeakerDaemonSet returns the speakers' DaemonSet, or nil if there is none. isKnown is false if there are several, or
-// if the State is a dump from a version that did not record it.
+// if the State is a dump without its template.
 func (c *State) SpeakerDaemonSet() (found *InstalledObject, isKnown bool) {
 	if c.Installation == nil {
 		return nil, false
@@ -46,7 +54,7 @@ func (c *State) SpeakerDaemonSet() (found *InstalledObject, isKnown bool) {
 	for i := range c.Installation.Objects {
 		switch obj := &c.Installation.Objects[i]; {
 		case obj.Kind != KindDaemonSet:
-		case found != nil:
+		case found != nil || obj.Template == nil:
 			return nil, false
 		default:
 			found = obj
@@ -85,7 +93,7 @@ func (r *reader) readInstallation() {
 		}
 		crd, err := readDefinition(r.ctx, name)
 		if err == nil {
-			r.addInstalled(KindCRD, crd, nil)
+			r.addInstalled(KindCRD, crd, InstalledObject{})
 		}
 		r.checkInstallationRead("customresourcedefinitions", err)
 	}
@@ -108,18 +116,48 @@ func (r *reader) checkInstallationRead(resource string, err error) {
 func (r *reader) addWorkload(obj client.Object) {
 	switch obj := obj.(type) {
 	case *appsv1.DaemonSet:
-		if _, isHerald := ComponentArgs(obj, &obj.Spec.Template.Spec, api.ComponentSpeaker); isHerald {
-			r.addInstalled(KindDaemonSet, obj, PodTemplateOf(&obj.Spec.Template))
+		if args, isHerald := ComponentArgs(obj, &obj.Spec.Template.Spec, api.ComponentSpeaker); isHerald {
+			r.addInstalled(KindDaemonSet, obj, InstalledObject{
+				Template:    PodTemplateOf(&obj.Spec.Template),
+				hasExtraEnv: hasExtraEnv(&obj.Spec.Template.Spec),
+				NetAdmin:    args.Bool("net-admin", false),
+				L2RateLimit: args.Int("l2-rate-limit"),
+			})
 		}
 	case *appsv1.Deployment:
 		if _, isHerald := ComponentArgs(obj, &obj.Spec.Template.Spec, api.ComponentController); isHerald {
-			r.addInstalled(KindDeployment, obj, nil)
+			r.addInstalled(KindDeployment, obj, InstalledObject{})
 		}
 	}
 }
 
-func (r *reader) addInstalled(kind string, obj metav1.Object, template PodTemplate) {
-	installed := InstalledObject{ObjectID: IDOf(kind, obj), Labels: obj.GetLabels(), Template: template}
+// hasExtraEnv reports whether a container has a variable with a literal value that the chart has not set.
+func hasExtraEnv(spec *corev1.PodSpec) bool {
+	isExtra := func(v corev1.EnvVar) bool {
+		return v.Value != "" && v.Name != "GOMEMLIMIT" && !strings.HasPrefix(v.Name, "METALLB_")
+	}
+	return slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.Env, isExtra)
+	})
+}
+
+// forDump returns a copy without the templates that a dump must not have. i may be nil.
+func (i *Installation) forDump() *Installation {
+	if i == nil {
+		return nil
+	}
+	objects := slices.Clone(i.Objects)
+	for n := range objects {
+		if objects[n].hasExtraEnv {
+			objects[n].Template = nil
+		}
+	}
+	return &Installation{Objects: objects}
+}
+
+func (r *reader) addInstalled(kind string, obj metav1.Object, installed InstalledObject) {
+	installed.ObjectID = IDOf(kind, obj)
+	installed.Labels = obj.GetLabels()
 	r.state.Installation.Objects = append(r.state.Installation.Objects, installed)
 	r.addManagers(kind, obj)
 }

@@ -131,7 +131,7 @@ func Predict(c *cluster.State, changes *manifest.Changes) *Report {
 	})
 
 	if slices.ContainsFunc(keys, x.hasClients) {
-		r.Unchecked = slices.Concat(changes.Unchecked, x.uncheckedTargets(changes.Edits))
+		r.Unchecked = slices.Concat(changes.Unchecked, x.uncheckedTargets(changes.Edits), x.uncheckedSources(keys))
 	}
 	r.Notes = slices.Concat(changes.Notes, x.network.notes())
 	if s.batched {

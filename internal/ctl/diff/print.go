@@ -30,7 +30,7 @@ func (r *Report) Print(w io.Writer, format render.Format) error {
 		}
 		fmt.Fprintln(w)
 	}
-	if len(r.Services) == 0 && len(r.Unchecked) > 0 {
+	if len(r.Services) == 0 && (len(r.Unchecked) > 0 || r.HasErrors()) {
 		return nil
 	}
 	if len(r.Services) == 0 {

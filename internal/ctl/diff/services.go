@@ -3,6 +3,7 @@
 package diff
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -14,7 +15,10 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/manifest"
 )
 
-// This file judges the edits of a Service's ports and selector, which the planners do not act on.
+// This file judges the edits of a Service's ports, selector and source ranges, which the planners do not act on.
+
+// maxNamed is the number of Services that a message names.
+const maxNamed = 5
 
 // hasClients reports whether a Service has an IP and endpoints before the edits.
 func (x *comparison) hasClients(key model.ServiceKey) bool {
@@ -42,9 +46,49 @@ func (x *comparison) lostPorts(key model.ServiceKey) disruption {
 	return disruption{LosesPort, "it no longer serves " + strings.Join(lost, ", ")}
 }
 
+// uncheckedSources names the Services with clients that admit fewer source IPs than before.
+func (x *comparison) uncheckedSources(keys []model.ServiceKey) []string {
+	var names []string
+	for _, key := range keys {
+		before, after := x.objectsBefore[key], x.objectsAfter[key]
+		if after != nil && x.hasClients(key) && !admitsAll(sourceRanges(after), sourceRanges(before)) {
+			names = append(names, key.String())
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{
+		"diff cannot tell whether the new loadBalancerSourceRanges exclude clients of " + prose.List(names, maxNamed),
+	}
+}
+
+// sourceRanges returns the networks that may connect to a Service. Like kube-proxy, it skips invalid ones.
+func sourceRanges(svc *corev1.Service) (ranges []netip.Prefix) {
+	if len(svc.Spec.LoadBalancerSourceRanges) == 0 {
+		return []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+	}
+	for _, text := range svc.Spec.LoadBalancerSourceRanges {
+		if prefix, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil {
+			ranges = append(ranges, prefix)
+		}
+	}
+	return ranges
+}
+
+// admitsAll reports whether each of the networks lies within one of the ranges.
+func admitsAll(ranges, networks []netip.Prefix) bool {
+	for _, network := range networks {
+		contains := func(r netip.Prefix) bool { return r.Bits() <= network.Bits() && r.Contains(network.Addr()) }
+		if !slices.ContainsFunc(ranges, contains) {
+			return false
+		}
+	}
+	return true
+}
+
 // uncheckedTargets names the Services with clients whose traffic may go to other Pods or ports.
 func (x *comparison) uncheckedTargets(edits []manifest.Edit) (unchecked []string) {
-	const maxNamed = 5
 	names := map[manifest.TargetChange][]string{}
 	for _, edit := range edits {
 		key := model.ServiceKey{Namespace: edit.Namespace, Name: edit.Name}

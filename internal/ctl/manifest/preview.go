@@ -242,12 +242,18 @@ func (p *preview) setNamespaces(objects []*unstructured.Unstructured) error {
 		case isRelevant && p.Namespace != "" && namespace != p.Namespace:
 			return fmt.Errorf("the namespace of %s %s/%s does not match -n %s: specify only one",
 				obj.GetKind(), namespace, obj.GetName(), p.Namespace)
-		case !isRelevant && obj.GetNamespace() == "" && p.Namespace == "":
+		case !isRelevant && !isSpeakerInput(obj) && obj.GetNamespace() == "" && p.Namespace == "":
 			continue // it may be cluster-scoped
 		}
 		obj.SetNamespace(namespace)
 	}
 	return nil
+}
+
+// isSpeakerInput reports whether an object is of a namespaced kind that can define or configure the speakers.
+func isSpeakerInput(obj *unstructured.Unstructured) bool {
+	kinds := []string{"Secret", "ConfigMap", cluster.KindDaemonSet}
+	return slices.Contains(kinds, obj.GetKind()) || secretFrom(obj) != ""
 }
 
 // add applies a manifest, if it is of a kind that can affect Herald.
@@ -260,6 +266,7 @@ func (p *preview) add(ctx context.Context, manifest *unstructured.Unstructured) 
 		p.changes.Edits = append(p.changes.Edits, p.edit(ctx, k, manifest, isApplier))
 	default:
 		p.checkSecret(manifest)
+		p.checkSecretSource(manifest)
 		p.checkExclusions(manifest)
 	}
 }

@@ -77,6 +77,7 @@ func (p *preview) addRelease(ctx context.Context, manifests []*unstructured.Unst
 		isOwn := obj.GetNamespace() == p.state.Namespace
 		if template, args := templateOf(obj, cluster.KindDaemonSet, api.ComponentSpeaker); template != nil && isOwn {
 			p.applySpeakers(release, obj, template)
+			p.checkFlags(args)
 			release.DrainOnCordon = args.Bool("drain-on-cordon", false)
 			release.IgnoreExcludeLB = args.Bool("ignore-exclude-lb", false)
 			p.changes.Release = release

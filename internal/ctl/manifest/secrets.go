@@ -3,6 +3,7 @@
 package manifest
 
 import (
+	"cmp"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -69,12 +70,43 @@ func (p *preview) checkSecret(obj *unstructured.Unstructured) {
 	switch {
 	case err != nil || isEncrypted:
 		p.hide(fmt.Sprintf(hidden, name, "pass it as a valid, decrypted Secret"))
+	case !hasPassword(&secret): // another controller fills it in
+		return
 	case !isKnown:
 		p.hide(fmt.Sprintf(hidden, name, "use an account that may get it, without --from"))
 	default:
 		isChanged = digest != cluster.DigestOfSecret(&secret)
 	}
 	if isChanged {
+		p.changes.NewPasswords = append(p.changes.NewPasswords, name)
+	}
+}
+
+func hasPassword(secret *corev1.Secret) bool {
+	_, inData := secret.Data[corev1.BasicAuthPasswordKey]
+	_, inStringData := secret.StringData[corev1.BasicAuthPasswordKey]
+	return inData || inStringData
+}
+
+// secretFrom returns the name of the Secret that a SealedSecret or an ExternalSecret produces, or else "".
+func secretFrom(obj *unstructured.Unstructured) string {
+	if obj.GetKind() != "SealedSecret" && obj.GetKind() != "ExternalSecret" {
+		return ""
+	}
+	target, _, _ := unstructured.NestedString(obj.Object, "spec", "target", "name")
+	return cmp.Or(target, obj.GetName())
+}
+
+// checkSecretSource reports an object that produces the Secret of a BGPPeer. It skips other objects.
+func (p *preview) checkSecretSource(obj *unstructured.Unstructured) {
+	name := secretFrom(obj)
+	if name == "" || obj.GetNamespace() != p.state.Namespace || !p.state.IsPasswordSecret(name) {
+		return
+	}
+	p.hasRelevantObject = true
+	p.hide(fmt.Sprintf("diff cannot tell whether %s %s has a new password, which would harm a Service: "+
+		"leave it out of the input", obj.GetKind(), obj.GetName()))
+	if p.HiddenValuesChange {
 		p.changes.NewPasswords = append(p.changes.NewPasswords, name)
 	}
 }

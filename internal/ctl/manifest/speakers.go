@@ -49,7 +49,7 @@ func (p *preview) whyNoDaemonSet() string {
 	if p.state.Installation == nil {
 		return oldDumpAdvice
 	}
-	return "they have several DaemonSets"
+	return "they have several DaemonSets, or the dump omits theirs because of speaker.extraEnv"
 }
 
 // mergedTemplate returns the template of a DaemonSet after an apply. That keeps what others have set, such as the
@@ -79,6 +79,20 @@ func (p *preview) checkTemplate(before, after cluster.PodTemplate) {
 	}
 	if len(p.state.L2Statuses) > 0 && checksum(before) != checksum(after) {
 		p.cannotTell("which interfaces answer ARP and NDP with the new speaker.excludeInterfaces")
+	}
+}
+
+// checkFlags looks for the changes of flags whose effect depends on the network.
+func (p *preview) checkFlags(args cluster.Args) {
+	stored, _ := p.state.SpeakerDaemonSet()
+	if stored == nil {
+		return
+	}
+	if stored.NetAdmin && !args.Bool("net-admin", false) {
+		p.cannotTell("which connections depend on speaker.netAdmin")
+	}
+	if limit := args.Int("l2-rate-limit"); stored.L2RateLimit > 0 && (limit == 0 || limit > stored.L2RateLimit) {
+		p.cannotTell("whether the switches accept more ARP packets than speaker.l2RateLimit allows now")
 	}
 }
 
