@@ -43,7 +43,9 @@ func servicePatch(svc, next *corev1.Service) (Write, bool) {
 		return Write{}, false
 	}
 	// The UID keeps the patch from being applied to a new Service of the same name.
-	p := patch{Metadata: patchMeta{ResourceVersion: svc.ResourceVersion, UID: string(svc.UID), Annotations: annotations}}
+	p := patch{
+		Metadata: patchMeta{ResourceVersion: svc.ResourceVersion, UID: string(svc.UID), Annotations: annotations},
+	}
 	if len(status) > 0 {
 		p.Status = status
 	}
