@@ -195,6 +195,18 @@ rules:
     verbs: [get]
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
+    resourceNames:
+      - bgpsessions.heraldlb.io
+      - ipreservations.heraldlb.io
+      - bfdprofiles.metallb.io
+      - bgpadvertisements.metallb.io
+      - bgppeers.metallb.io
+      - communities.metallb.io
+      - configurationstates.metallb.io
+      - ipaddresspools.metallb.io
+      - l2advertisements.metallb.io
+      - servicebgpstatuses.metallb.io
+      - servicel2statuses.metallb.io
     verbs: [get]
   - apiGroups: [apps]
     resources: [daemonsets]

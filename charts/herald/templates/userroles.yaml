@@ -49,6 +49,10 @@ rules:
     verbs: [get]
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
+    resourceNames:
+      {{- range $path, $_ := .Files.Glob "files/crds/*_*.yaml" }}
+      - {{ regexReplaceAll `(.+)_(.+)\.yaml` (base $path) "${2}.${1}" }}
+      {{- end }}
     verbs: [get]
   - apiGroups: [apps]
     resources: [daemonsets]
