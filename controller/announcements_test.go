@@ -447,7 +447,7 @@ func TestCrashedSpeakerIsNoWitness(t *testing.T) {
 	s.loseKubelet(0)
 	s.want("a is down", s.after(0))
 	s.want("for a while", s.after(announce.Debounce),
-		`False NoCandidate: no node answers for 192.0.2.1; the last owner was node "a"; `+
-			`no speaker on node "a" is reachable; node "b" is eligible to answer for 192.0.2.1, which has no owner yet`,
+		`False NoSpeaker: no node answers for 192.0.2.1; the last owner was node "a"; `+
+			`no speaker on node "a" is reachable; no speaker on node "b" is reachable`,
 		"announceFailed")
 }
