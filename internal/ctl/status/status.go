@@ -246,7 +246,8 @@ func (s *Status) checkComponents(v *ctl.View) {
 // checkPods finds Pods that are not ready. It returns the nodes for which it has reported that no speaker is ready.
 func (s *Status) checkPods(v *ctl.View) (reported map[model.NodeName]bool) {
 	reported = map[model.NodeName]bool{}
-	for _, p := range v.Cluster.Pods {
+	byNode := func(a, b cluster.ComponentPod) int { return cmp.Compare(a.Node, b.Node) } // Pod names are random
+	for _, p := range slices.SortedStableFunc(slices.Values(v.Cluster.Pods), byNode) {
 		node := model.NodeName(p.Node)
 		switch {
 		case p.Ready:
