@@ -41,8 +41,8 @@ func renderFiles(root string) (map[string]string, error) {
 	}
 	pages := map[string]map[string]string{
 		readmeFile: {
-			"summary": rs.summary(NodeFailure, PodFailure, NodeHang, L2Rollout, BGPRollout, BGPGracefulRollout,
-				BGPNodeMemory, SpeakerCPU, ControllerCPU, ControllerMemory, newServiceCost()),
+			"summary": rs.summary(NodeFailure, PodFailure, NodeHang, BGPNodeFailure, L2Rollout, BGPRollout,
+				BGPGracefulRollout, BGPNodeMemory, SpeakerCPU, ControllerCPU, ControllerMemory, newServiceCost()),
 		},
 		benchmarksFile: {
 			"hosts":       rs.hosts(),
