@@ -13,6 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/manifest"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // This file judges the edits of a Service's ports, selector and source ranges, which the planners do not act on.
@@ -51,7 +52,7 @@ func (x *comparison) uncheckedSources(keys []model.ServiceKey) []string {
 	var names []string
 	for _, key := range keys {
 		before, after := x.objectsBefore[key], x.objectsAfter[key]
-		if after != nil && x.hasClients(key) && !admitsAll(sourceRanges(after), sourceRanges(before)) {
+		if after != nil && x.hasClients(key) && !admitsAll(admittedNetworks(after), admittedNetworks(before)) {
 			names = append(names, key.String())
 		}
 	}
@@ -63,17 +64,12 @@ func (x *comparison) uncheckedSources(keys []model.ServiceKey) []string {
 	}
 }
 
-// sourceRanges returns the networks that may connect to a Service. Like kube-proxy, it skips invalid ones.
-func sourceRanges(svc *corev1.Service) (ranges []netip.Prefix) {
+// admittedNetworks returns the networks that may connect to a Service.
+func admittedNetworks(svc *corev1.Service) []netip.Prefix {
 	if len(svc.Spec.LoadBalancerSourceRanges) == 0 {
 		return []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 	}
-	for _, text := range svc.Spec.LoadBalancerSourceRanges {
-		if prefix, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil {
-			ranges = append(ranges, prefix)
-		}
-	}
-	return ranges
+	return snapshot.SourceRanges(svc)
 }
 
 // admitsAll reports whether each of the networks lies within one of the ranges.

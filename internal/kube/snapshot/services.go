@@ -73,7 +73,7 @@ func service(obj *corev1.Service) model.Service {
 		RestoredIPs:   RestoredIPs(obj),
 	}
 	s.NoHealthChecks = obj.Annotations[api.AnnotationHealthChecks] == "false"
-	s.SourceRanges = sourceRanges(obj)
+	s.SourceRanges = SourceRanges(obj)
 	if !s.Headless {
 		s.Families = families(obj)
 	}
@@ -97,8 +97,8 @@ func service(obj *corev1.Service) model.Service {
 	return s
 }
 
-// sourceRanges parses spec.loadBalancerSourceRanges. The API server has validated them, but allows spaces around each.
-func sourceRanges(obj *corev1.Service) (ranges []netip.Prefix) {
+// SourceRanges parses spec.loadBalancerSourceRanges. The API server has validated them, but allows spaces around each.
+func SourceRanges(obj *corev1.Service) (ranges []netip.Prefix) {
 	for _, text := range obj.Spec.LoadBalancerSourceRanges {
 		if prefix, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil {
 			ranges = append(ranges, prefix)
