@@ -70,8 +70,8 @@ func (p *preview) checkSecret(obj *unstructured.Unstructured) {
 	switch {
 	case err != nil || isEncrypted:
 		p.hide(fmt.Sprintf(hidden, name, "pass it as a valid, decrypted Secret"))
-	case !hasPassword(&secret): // another controller fills it in
-		return
+	case !hasPassword(&secret): // the key is misspelt, or another controller fills it in
+		p.hide(fmt.Sprintf(hidden, name, "give it a password key"))
 	case !isKnown:
 		p.hide(fmt.Sprintf(hidden, name, "use an account that may get it, without --from"))
 	default:
