@@ -96,7 +96,7 @@ linters:
           deny:
             - {pkg: github.com/heraldlb/herald/controller, desc: "move shared code to internal/"}
         speaker:
-          files: ["!${config-path}/{speaker,cmd/speaker,internal/testing}/**"]
+          files: ["!${config-path}/{speaker,cmd/speaker,internal/testing/announcedtest}/**"]
           deny:
             - {pkg: github.com/heraldlb/herald/speaker, desc: "move shared code to internal/"}
         heraldctl:
