@@ -3,6 +3,8 @@
 package cluster
 
 import (
+	"bytes"
+	"encoding/json"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -24,7 +26,14 @@ func TestDumpOmitsTemplateWithExtraEnv(t *testing.T) {
 		}}
 		r := &reader{state: &State{Installation: &Installation{}}}
 		r.addWorkload(speakers)
-		dumped := &State{Installation: r.state.Installation.forDump()}
+		var written bytes.Buffer
+		if err := Write(&written, r.state, "json"); err != nil {
+			t.Fatal(err)
+		}
+		var dumped State
+		if err := json.Unmarshal(written.Bytes(), &dumped); err != nil {
+			t.Fatal(err)
+		}
 		if _, isKnown := dumped.SpeakerDaemonSet(); isKnown != wantTemplate {
 			t.Errorf("%s: the dump has the template: %v, want %v", variable, isKnown, wantTemplate)
 		}
